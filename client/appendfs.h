@@ -75,6 +75,9 @@ struct ClientOptions {
   // An open descriptor of `spool_directory`, to be used even if that path leads elsewhere by now,
   // or -1. The caller has checked that no other user controls it, and keeps it open.
   int spool_descriptor = -1;
+  // Small appends that no caller flushes share one message to each primary in this interval. The
+  // first after a quiet time is sent immediately. Keep it far below a second.
+  std::chrono::milliseconds message_interval{0};
 };
 
 // The attributes that stat(2) reports. The size is up to date: it includes every append that was

@@ -19,9 +19,6 @@ namespace {
 // arrived, so the client's link is idle for the time of one message at the end of each chunk.
 constexpr uint64_t kMessageBytes = 1ull << 20;
 constexpr size_t kMessageBatches = 4096;
-// Minimum interval between messages that no caller waits for, across all files. With it, 1,000
-// files that get 20 lines each reach 22,000 lines/s; sending each batch immediately gives 9,000.
-constexpr Duration kMinMessageInterval = std::chrono::milliseconds(2);
 
 class LinkAppendStream final : public AppendStream,
                                public FrameLink::Owner,
@@ -71,6 +68,7 @@ class LinkAppendStream final : public AppendStream,
     if (broken_) return false;
     for (OutgoingBatch& batch : batches) {
       coalescer_.OnQueued(batch.handle, batch.payload.size());
+      waiting_bytes_ += batch.payload.size();
       waiting_.push_back(std::move(batch));
     }
     return true;
@@ -94,19 +92,20 @@ class LinkAppendStream final : public AppendStream,
     Flush();
   }
 
-  void FlushSoon() override {
+  void FlushSoon(Duration interval) override {
     {
       absl::MutexLock lock(&mutex_);
-      if (pacing_) return;
-      const Duration now = clock_.Monotonic();
-      if (now < next_message_) {
-        pacing_ = true;
-        timers_.PostAfter(next_message_ - now, [weak = weak_from_this()] {
-          if (auto self = weak.lock()) self->FlushPaced();
+      const Duration now = clock_.Monotonic(), due = last_paced_ + interval;
+      if (now < due && waiting_bytes_ < kMessageBytes) {
+        if (paced_due_ <= due) return;
+        paced_due_ = due;
+        timers_.PostAfter(due - now, [weak = weak_from_this(), due] {
+          if (auto self = weak.lock()) self->FlushPaced(due);
         });
         return;
       }
-      next_message_ = now + kMinMessageInterval;
+      last_paced_ = now;
+      paced_due_ = Duration::max();
     }
     Flush();
   }
@@ -143,11 +142,12 @@ class LinkAppendStream final : public AppendStream,
   }
 
  private:
-  void FlushPaced() {
+  void FlushPaced(Duration due) {
     {
       absl::MutexLock lock(&mutex_);
-      pacing_ = false;
-      next_message_ = clock_.Monotonic() + kMinMessageInterval;
+      if (paced_due_ != due) return;  // an earlier message has taken the batches
+      paced_due_ = Duration::max();
+      last_paced_ = clock_.Monotonic();
     }
     Flush();
   }
@@ -206,6 +206,7 @@ class LinkAppendStream final : public AppendStream,
       payload.push_back(std::move(batch.payload));
       waiting_.pop_front();
     }
+    waiting_bytes_ -= bytes;
     return true;
   }
 
@@ -245,9 +246,10 @@ class LinkAppendStream final : public AppendStream,
   std::deque<OutgoingBatch> waiting_ ABSL_GUARDED_BY(mutex_);
   absl::flat_hash_map<ChunkHandle, std::weak_ptr<AppendSink>> sinks_ ABSL_GUARDED_BY(mutex_);
   size_t prune_at_ ABSL_GUARDED_BY(mutex_) = 0;
-  bool writing_ ABSL_GUARDED_BY(mutex_) = true;      // initially true, for the hello message
-  Duration next_message_ ABSL_GUARDED_BY(mutex_){};  // earliest time for the next FlushSoon message
-  bool pacing_ ABSL_GUARDED_BY(mutex_) = false;      // FlushPaced is scheduled
+  uint64_t waiting_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
+  bool writing_ ABSL_GUARDED_BY(mutex_) = true;  // initially true, for the hello message
+  Duration last_paced_ ABSL_GUARDED_BY(mutex_) = Duration::min();  // the last FlushSoon message
+  Duration paced_due_ ABSL_GUARDED_BY(mutex_) = Duration::max();   // when FlushPaced is scheduled
   AppendCoalescer coalescer_ ABSL_GUARDED_BY(mutex_);
   bool holding_ ABSL_GUARDED_BY(mutex_) = false;  // FlushHeld is scheduled
   bool broken_ ABSL_GUARDED_BY(mutex_) = false;

@@ -27,6 +27,7 @@ constexpr Duration kOpenTailTimeout = std::chrono::seconds(4);
 constexpr Duration kTailCheckTimeout = std::chrono::seconds(2);
 // With a spool, wait only this long for the cluster to free queue memory, and then spill.
 constexpr Duration kWaitForCluster = std::chrono::milliseconds(50);
+constexpr uint64_t kBytesPerYield = 1 << 20;
 // How often a writer checks whether the spool has space again: at first, and at the least.
 constexpr Duration kFirstSpoolPoll = std::chrono::milliseconds(2);
 constexpr Duration kSpoolPollInterval = std::chrono::milliseconds(100);
@@ -229,10 +230,26 @@ absl::Status Appender::AwaitRoom(uint64_t bytes) {
 }
 
 absl::Status Appender::AwaitRoom(uint64_t bytes, const QueueSpaceWaiter& wait) {
+  YieldToBacklog(bytes);
   APPENDFS_RETURN_IF_ERROR(AwaitSpool(bytes, wait.deadline()));
   if (wait.AwaitQueue()) return absl::OkStatus();
   *admitted_bytes_ -= bytes;
   return QueueSpaceWaiter::Failure();
+}
+
+// Records go through the spool for as long as it has any. A writer that is faster than the cluster
+// would keep it so after one short pause, and write the rest of its stream twice.
+void Appender::YieldToBacklog(uint64_t bytes) {
+  absl::MutexLock lock(&mutex_);
+  auto has_backlog_ended = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return !core_.spill_policy().spooling();
+  };
+  bytes_since_yield_ = has_backlog_ended() ? 0 : bytes_since_yield_ + bytes;
+  if (bytes_since_yield_ < kBytesPerYield) return;
+  bytes_since_yield_ = 0;
+  if (IsPunctual() && core_.IsProgressing(shared_.clock.Monotonic() - 2 * kWaitForCluster))
+    AwaitUnlessInterrupted(mutex_, absl::Condition(&has_backlog_ended), kWaitForCluster,
+                           shared_from_this());
 }
 
 SpoolBudget::Admission Appender::Admit(SpoolBudget::Write write) {
@@ -773,6 +790,7 @@ void Appender::Step() {
     if (output.reserve) RequestReservation();
     if (output.send.empty()) break;
     awaited_ |= output.awaited;
+    is_prompt_ |= output.is_prompt;
     if (stream_ != nullptr && stream_->Send(std::move(output.send))) {
       unflushed_ = stream_;
       core_.OnPrimarySilentSince(stream_->unanswered_since());
@@ -912,6 +930,10 @@ void Appender::Arm() {
   Duration wake = core_.idle() ? Duration::max() : core_.NextWake(now);
   if (waited_for) wake = std::min(wake, waiters_->NextWake());
   if (armed_ <= wake) return;
+  // Most deadlines are met, so the timers of all files share one wake-up. An early one does no
+  // harm.
+  if (const Duration step = shared_.options.message_interval; step.count() > 0 && wake - now > step)
+    wake -= wake % step;
   armed_ = wake;
   shared_.executor.PostAfter(wake - now, [weak = weak_from_this(), wake] {
     if (auto self = weak.lock()) self->OnTimer(wake);
@@ -936,16 +958,19 @@ void Appender::Finish() {
 void Appender::FlushStream() {
   std::shared_ptr<AppendStream> stream;
   ChunkHandle awaited;
+  Duration interval = AppendStream::kMinMessageInterval;
   {
     absl::MutexLock lock(&mutex_);
     stream = std::exchange(unflushed_, nullptr);
     if (std::exchange(awaited_, false) && attached_) awaited = attached_->handle;
+    if (!std::exchange(is_prompt_, false))
+      interval = std::max(interval, shared_.options.message_interval);
   }
   if (stream == nullptr) return;
   if (awaited)
     stream->FlushAwaited(awaited);
   else
-    stream->FlushSoon();
+    stream->FlushSoon(interval);
 }
 
 void Appender::DeliverLater() {

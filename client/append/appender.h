@@ -243,6 +243,7 @@ class Appender final : public AppendSink,
   // On success, these two have added `bytes` to `admitted_bytes_`.
   absl::Status AwaitRoom(uint64_t bytes, const QueueSpaceWaiter& wait);
   absl::Status AwaitSpool(uint64_t bytes, Duration deadline);
+  void YieldToBacklog(uint64_t bytes);
   SpoolBudget::Admission Admit(SpoolBudget::Write write) ABSL_LOCKS_EXCLUDED(mutex_);
   absl::Status ReserveSpace(uint64_t bytes, bool is_acknowledged);
   // Gives up the queued and spooled records. `refusal` is as in Spool::Discard.
@@ -317,7 +318,9 @@ class Appender final : public AppendSink,
   std::shared_ptr<AppendStream> stream_ ABSL_GUARDED_BY(mutex_);  // stream to the tail's primary
   // A stream with batches that FlushStream still has to send.
   std::shared_ptr<AppendStream> unflushed_ ABSL_GUARDED_BY(mutex_);
-  bool awaited_ ABSL_GUARDED_BY(mutex_) = false;  // a caller waits for the batches in unflushed_
+  bool awaited_ ABSL_GUARDED_BY(mutex_) = false;    // a caller waits for the batches in unflushed_
+  bool is_prompt_ ABSL_GUARDED_BY(mutex_) = false;  // as in AppenderCore::Output, for the same
+  uint64_t bytes_since_yield_ ABSL_GUARDED_BY(mutex_) = 0;
   std::optional<AppendTail> attached_ ABSL_GUARDED_BY(mutex_);
   // The last value of `attached_`; its handle is unset before the first tail.
   AppendTail last_tail_ ABSL_GUARDED_BY(mutex_);

@@ -536,12 +536,18 @@ void AppenderCore::SendBatches(Output& output, Duration now) {
                         StrCat("chunk=", tail_->handle, " is too full for the next batch"));
       return;
     }
+    const bool is_awaited = send_policy_.IsAwaited(*next, queue_);
+    // A backlog, or the batches behind a closed one, would be limited to a window per interval.
+    const bool is_prompt = is_awaited || next->spooled || next->closed ||
+                           options_.message_interval == Duration::zero();
     if (SenderOf(queue_.NumberNext()) != client_) return;
-    if (send_policy_.IsAwaited(*next, queue_)) output.awaited = true;
+    output.awaited |= is_awaited;
+    output.is_prompt |= is_prompt;
     if (queue_.in_flight() == 0) last_progress_ = now;
     send_policy_.OnSent(now);
     const Batch& batch = queue_.SendNext();
-    if (spill_policy_.possible() && !timed_ && batch.sequence > newest_sent_ &&
+    // The interval is not the cluster's latency, and would make syncs prefer the spool.
+    if (spill_policy_.possible() && is_prompt && !timed_ && batch.sequence > newest_sent_ &&
         batch.size() < options_.small_batch_bytes) {
       timed_ = batch.sequence;
       timed_since_ = now;

@@ -140,6 +140,7 @@ class AppenderCore {
     std::vector<Completion> answers;  // completions to run, in record order
     std::vector<OutgoingBatch> send;  // batches to send to tail(), in this order
     bool awaited = false;             // a caller waits for `send`, or a batch is large
+    bool is_prompt = false;           // `send` must not wait for the message interval
     // An OpenTail request to send to the master; report its result with OnTail or OnTailError.
     std::optional<OpenTailParams> tail_request;
     bool reserve = false;          // request the next chunk's reservation; then call OnReserved
@@ -273,6 +274,8 @@ class AppenderCore {
   bool is_cut_off() const {
     return !tail_ && failures_ == 1 && failed_tail_.failed_reason == v1::UNREACHABLE;
   }
+  // Returns true if the tail has been given work, or has acknowledged some, after this time.
+  bool IsProgressing(Duration since) const { return tail_ && last_progress_ > since; }
   // Returns true if a queued batch has been sent, and so may be in the file.
   bool in_doubt() const;
   AppendQueueReport Report(Duration now) const;

@@ -19,6 +19,7 @@ struct AppenderOptions {
   // alternating runs on a busy machine: 3 ms gives 6,500 lines/s and 40 µs of chunkserver time per
   // line; 20 ms gives 15,400 lines/s and 5 µs.
   Duration small_batch_interval = std::chrono::milliseconds(20);
+  Duration message_interval{};  // as in ClientOptions
   // After this long without a response, ask the master whether the tail is still current.
   Duration check_tail_after = std::chrono::milliseconds(600);
   // After this long without a response, treat the tail as failed.

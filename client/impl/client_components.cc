@@ -46,6 +46,7 @@ AppenderOptions ToAppenderOptions(const ClientOptions& options, uint64_t chunk_b
   result.batch_bytes = options.batch_bytes;
   if (chunk_bytes > 0) result.batch_bytes = std::min(result.batch_bytes, chunk_bytes);
   result.chunk_bytes = chunk_bytes;
+  result.message_interval = options.message_interval;
   return result;
 }
 

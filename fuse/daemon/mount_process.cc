@@ -61,6 +61,8 @@ namespace {
 constexpr uint64_t kCacheBytes = 64ull << 20;
 // The client learns of changed rights every few seconds.
 constexpr Duration kPollInterval = std::chrono::seconds(1);
+// Each message costs every replica a sync, and a fleet's hosts write a few lines at a time.
+constexpr std::chrono::milliseconds kLoggerMessageInterval{100};
 // What a daemon needs after its last appends, to close its sessions without an answer.
 constexpr Duration kExitAllowance = std::chrono::seconds(15);
 
@@ -189,6 +191,7 @@ ClientOptions ToClientOptions(const MountOptions& options) {
   result.spool_directory = options.spool;
   result.spool_descriptor = options.spool_descriptor;
   result.keep_removed = options.keep_removed;
+  if (options.logger) result.message_interval = kLoggerMessageInterval;
   if (options.spool_size) result.spool_bytes = *options.spool_size;
   return result;
 }

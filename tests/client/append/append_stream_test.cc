@@ -153,7 +153,7 @@ TEST_F(AppendStreamTest, UnawaitedBatches_ShareMessages) {
   ASSERT_TRUE(sink_->AwaitOutcomes(1));  // the link is connected
   for (int i = 2; i <= 100; ++i) {
     ASSERT_TRUE(stream->Send(Batch(i, "x")));
-    stream->FlushSoon();
+    stream->FlushSoon(AppendStream::kMinMessageInterval);
   }
   ASSERT_TRUE(sink_->AwaitOutcomes(100));
   absl::MutexLock lock(&received_.mutex);
@@ -203,6 +203,28 @@ class CoalescingStreamTest : public AppendStreamTest {
   uint64_t sequence_ = 0;
   int before_ = 0;
 };
+
+TEST_F(CoalescingStreamTest, Trickle_TakesOneMessageForEachInterval) {
+  constexpr Duration kInterval = std::chrono::milliseconds(100);
+  fake_clock_.Advance(kInterval);
+  Queue(5);
+  stream_->FlushSoon(kInterval);
+  ASSERT_TRUE(sink_->AwaitOutcomes(4));  // the first one after a quiet time
+  for (int line = 0; line < 9; ++line) {
+    fake_clock_.Advance(kInterval / 10);
+    Queue(5 + line % 2);
+    stream_->FlushSoon(kInterval);
+  }
+  fake_clock_.Advance(kInterval / 10);
+  ASSERT_TRUE(fake_timers_.RunAll());
+  ASSERT_TRUE(sink_->AwaitOutcomes(13));
+  EXPECT_EQ(messages(), 2);
+
+  Queue(5);
+  stream_->FlushSoon(kInterval);
+  stream_->FlushAwaited(ChunkHandle(5));
+  EXPECT_TRUE(sink_->AwaitOutcomes(14));
+}
 
 TEST_F(CoalescingStreamTest, BothWritersReturn_ShareAMessage) {
   Write(5);
