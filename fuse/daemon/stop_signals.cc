@@ -3,7 +3,6 @@
 #include <pthread.h>
 #include <unistd.h>
 
-#include <ctime>
 #include <utility>
 
 namespace appendfs::fuse {
@@ -18,6 +17,7 @@ StopSignals::~StopSignals() {
     absl::MutexLock lock(&mutex_);
     done_ = true;
   }
+  pthread_kill(thread_.native_handle(), SIGTERM);  // ends its wait
   thread_.join();
 }
 
@@ -52,12 +52,11 @@ void StopSignals::DieOf(int signal) {
 
 void StopSignals::Run() {
   const sigset_t signals = Set();
-  const timespec pause = {.tv_sec = 0, .tv_nsec = 100'000'000};
   const auto may_act = [this]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
     return done_ || action_ != nullptr;
   };
   while (true) {
-    const int signal = sigtimedwait(&signals, nullptr, &pause);
+    const int signal = sigwaitinfo(&signals, nullptr);
     absl::MutexLock lock(&mutex_);
     if (signal > 0) mutex_.Await(absl::Condition(&may_act));
     if (done_) return;

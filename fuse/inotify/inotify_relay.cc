@@ -19,6 +19,7 @@ namespace appendfs::fuse {
 namespace {
 
 constexpr Duration kRelayInterval = std::chrono::milliseconds(100);
+constexpr Duration kIdleRelayInterval = std::chrono::seconds(10);
 constexpr Duration kPruneInterval = std::chrono::seconds(30);
 constexpr Duration kScanInterval = std::chrono::seconds(1);
 // A daemon that takes over announces the files that are this new, because its predecessor may have
@@ -39,37 +40,51 @@ bool HasPtraceCapability() {
 // The state of the thread that scans for watches. That thread is detached and shares ownership,
 // because a process that is stuck in execve(2) can block it indefinitely.
 struct InotifyRelay::Scans {
-  void Run(dev_t device) {
+  void Run(dev_t device, bool may_sleep) {
     pthread_setname_np(pthread_self(), "inotify-scan");
-    do {
+    while (true) {
       Watches watches = scanner.Scan(device, SystemClock().WallNanos());
+      const Duration pause = std::max(kScanInterval, scanner.last_cost() * kScanPauseFactor);
       absl::MutexLock lock(&mutex);
       latest = std::move(watches);
-    } while (stop.Sleep(std::max(kScanInterval, scanner.last_cost() * kScanPauseFactor)));
+      if (mutex.AwaitWithTimeout(absl::Condition(&is_stopped), absl::FromChrono(pause))) return;
+      if (may_sleep && scanner.is_quiet() && !is_used) {
+        mutex.Await(absl::Condition(&is_used));
+        scanner.StartAt(SystemClock().WallNanos() - kScanInterval.count());
+      }
+      is_used = false;
+    }
   }
-  void Stop(const absl::Status& why) {
-    stop.Fire(why);
+  void OnReader(pid_t thread) {
+    if (!scanner.OnReader(thread)) return;
     absl::MutexLock lock(&mutex);
-    latest.emplace();  // ends the wait in Take
+    is_used = true;
+  }
+  void Stop() {
+    absl::MutexLock lock(&mutex);
+    is_stopped = is_used = true;
   }
   // Returns the result of a new scan, for which it waits up to `timeout`.
   std::optional<Watches> Take(Duration timeout) {
-    const auto is_ready = [this]() ABSL_SHARED_LOCKS_REQUIRED(mutex) { return latest.has_value(); };
+    const auto is_ready = [this]() ABSL_SHARED_LOCKS_REQUIRED(mutex) {
+      return latest.has_value() || is_stopped;
+    };
     absl::MutexLock lock(&mutex);
     mutex.AwaitWithTimeout(absl::Condition(&is_ready), absl::FromChrono(timeout));
     return std::exchange(latest, std::nullopt);
   }
 
   WatchScanner scanner;
-  Interruption stop;
   absl::Mutex mutex;
+  bool is_used ABSL_GUARDED_BY(mutex) = false;  // since the last scan began
+  bool is_stopped ABSL_GUARDED_BY(mutex) = false;
   std::optional<Watches> latest ABSL_GUARDED_BY(mutex);
 };
 
 InotifyRelay::InotifyRelay(MountState& state, GrowthPoller::Connect connect)
     : state_(state),
       scans_(std::make_shared<Scans>()),
-      filter_(state, [this](pid_t thread) { scans_->scanner.OnReader(thread); }),
+      filter_(state, [this](pid_t thread) { scans_->OnReader(thread); }),
       sender_(state, filter_, stop_),
       poller_(
           state, std::move(connect), [this](Event event) { sender_.Post(std::move(event)); },
@@ -94,9 +109,8 @@ absl::StatusOr<std::unique_ptr<InotifyRelay>> InotifyRelay::Create(MountState& s
 }
 
 InotifyRelay::~InotifyRelay() {
-  const absl::Status why = MakeError(v1::INTERRUPTED, "the mount is ending");
-  stop_.Fire(why);
-  scans_->Stop(why);
+  stop_.Fire(MakeError(v1::INTERRUPTED, "the mount is ending"));
+  scans_->Stop();
   if (thread_.joinable()) thread_.join();
   if (evictor_thread_.joinable()) evictor_thread_.join();
 }
@@ -115,7 +129,9 @@ absl::Status InotifyRelay::Start() {
         "no inotify events; add that capability (--cap-add SYS_PTRACE), or let them poll");
   if (state_.journal != nullptr && state_.journal->restarts > 0)
     scans_->scanner.StartAt(state_.clock.WallNanos() - kRestartGap.count());
-  std::thread(&Scans::Run, scans_, *device).detach();
+  // With attributes that the kernel keeps for longer, a program can add a watch without a request.
+  std::thread(&Scans::Run, scans_, *device, /*may_sleep=*/!state_.options.attr_timeout_seconds)
+      .detach();
   thread_ = std::thread([this] { Run(); });
   evictor_thread_ = std::thread([this] {
     pthread_setname_np(pthread_self(), "evict-entries");
@@ -131,7 +147,7 @@ void InotifyRelay::Run() {
   Duration next_prune{};
   while (stop_.Sleep(kRelayInterval)) {
     // Most mounts have no watcher, and need not wake up ten times per second.
-    const Duration wait = tracker_.is_idle() ? kScanInterval : Duration::zero();
+    const Duration wait = tracker_.is_idle() ? kIdleRelayInterval : Duration::zero();
     if (const std::optional<Watches> watches = scans_->Take(wait)) tracker_.SetWatches(*watches);
     if (std::optional<DirectoryTracker::Update> update = tracker_.Poll())
       poller_.SetFiles(std::move(update->files), std::move(update->events));

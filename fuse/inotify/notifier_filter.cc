@@ -124,7 +124,8 @@ bool NotifierFilter::Intercept(std::string_view request, int device) {
   } else if (read_only_.Refuses(request)) {
     reply = Reply{EROFS};
   } else if (header.opcode == FUSE_LOOKUP || header.opcode == FUSE_GETATTR ||
-             header.opcode == FUSE_OPEN || header.opcode == FUSE_OPENDIR) {
+             header.opcode == FUSE_OPEN || header.opcode == FUSE_OPENDIR ||
+             header.opcode == FUSE_SETATTR || header.opcode == FUSE_READDIRPLUS) {
     on_reader_(caller);
   }
   if (reply) Send(device, header.unique, *reply);

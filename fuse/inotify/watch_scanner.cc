@@ -60,9 +60,17 @@ std::optional<dev_t> ParseDeviceNumber(const std::string& text) {
   return makedev(major_number, minor_number);
 }
 
-void WatchScanner::OnReader(pid_t thread) {
+void WatchScanner::StartAt(uint64_t wall_ns) {
+  last_scan_ns_ = wall_ns;
+  for (auto& [pid, process] : processes_) process.scanned_ns = wall_ns;
+}
+
+bool WatchScanner::OnReader(pid_t thread) {
   absl::MutexLock lock(&mutex_);
-  if (thread > 0 && readers_.size() < kMaxReaders) readers_.insert(thread);
+  const bool is_first = readers_.empty();
+  // The kernel reports thread 0 for a caller in another PID namespace.
+  if (readers_.size() < kMaxReaders) readers_.insert(thread);
+  return is_first;
 }
 
 pid_t WatchScanner::ProcessOf(pid_t thread) const {
@@ -122,6 +130,8 @@ Watches WatchScanner::Scan(dev_t device, uint64_t now_ns) {
     for (const auto& [inode, watch] : process.watches) AddWatch(all, inode, watch);
   }
   processes_ = std::move(alive);
+  if (!readers.empty() || !all.empty())
+    quiet_from_ = scans_ + kScansAfterActivity + kFullScanPeriod;
   last_scan_ns_ = now_ns;
   last_cost_ = ThreadCpuTime() - before;
   return all;

@@ -38,12 +38,15 @@ class WatchScanner {
 
   explicit WatchScanner(std::string proc = "/proc") : proc_(std::move(proc)) {}
 
-  // Records that this thread has used the mount.
-  void OnReader(pid_t thread);
+  // Records that this thread has used the mount. Returns true for the first one since a scan.
+  bool OnReader(pid_t thread);
   // Returns the watches on the file system with this device number. `now_ns` is the wall clock.
   Watches Scan(dev_t device, uint64_t now_ns);
-  // Makes the watches of the first scan count as added at this time. Call it before Scan.
-  void StartAt(uint64_t wall_ns) { last_scan_ns_ = wall_ns; }
+  // Returns true if there is no watch, and none can be added before the next OnReader. Adding one
+  // needs valid attributes, and a full scan has run since the kernel's last ones expired.
+  bool is_quiet() const { return scans_ >= quiet_from_; }
+  // Makes the watches that the next scan finds first count as added at this time.
+  void StartAt(uint64_t wall_ns);
   // Returns a process that had a watch in the last scan, or 0.
   pid_t FirstWatcher() const;
   // Returns the CPU time of the last scan.
@@ -63,6 +66,7 @@ class WatchScanner {
   // Used only by Scan.
   std::map<pid_t, Process> processes_;
   uint64_t scans_ = 0;
+  uint64_t quiet_from_ = kFullScanPeriod;  // a value of scans_
   uint64_t last_scan_ns_ = 0;
   Duration last_cost_{};
 

@@ -32,6 +32,16 @@ class WatchScannerTest : public testing::Test {
   uint64_t now_ = 0;
 };
 
+TEST_F(WatchScannerTest, IsQuiet_OnlyAFullScanAfterTheLastReader) {
+  while (!scanner_.is_quiet()) Scan();
+  EXPECT_TRUE(scanner_.OnReader(0));
+  EXPECT_FALSE(scanner_.OnReader(5));
+  for (int scan = 0; scan <= WatchScanner::kFullScanPeriod; ++scan) {
+    Scan();
+    EXPECT_FALSE(scanner_.is_quiet());
+  }
+}
+
 TEST_F(WatchScannerTest, SeveralProcesses_MasksOnThisDeviceAreMerged) {
   AddDescriptor(5, 3, kInotify, kWatchOnInode16);
   AddDescriptor(6, 3, kInotify,

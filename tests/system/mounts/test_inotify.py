@@ -432,3 +432,21 @@ def test_directory_that_is_made_again_is_reported(here: Here, local: Path) -> No
         watcher.await_discovery(here.m)
         (here.m / "job").mkdir()
         watcher.until("CREATE job")
+
+
+@pytest.mark.slow
+def test_watch_wakes_a_mount_that_has_stopped_scanning(here: Here) -> None:
+    def is_asleep() -> bool:
+        before = (scanner / "schedstat").read_text()
+        time.sleep(3)  # several scan intervals
+        return (scanner / "schedstat").read_text() == before
+
+    with here.cluster.mounted("inotify", here.name) as point:
+        scanner = wait_until(lambda: next(
+            (thread for thread in Path(f"/proc/{find_daemon(point)}/task").iterdir()
+             if (thread / "comm").read_text() == "inotify-scan\n"), None))
+        append(here.m / "old")
+        wait_until(is_asleep, 120, "the scans stop")
+        with Watcher(point) as watcher:
+            append(here.m / "new")
+            assert "CREATE old" not in watcher.until("CREATE new")
