@@ -6,6 +6,7 @@
 #include <ostream>
 #include <utility>
 
+#include "cli/admin/whole_file.h"
 #include "cli/copy/local_target.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
@@ -56,6 +57,34 @@ absl::StatusOr<uint64_t> Rescue::LengthInBackup(InodeId inode) {
   return status.size;
 }
 
+// The metadata is no evidence, because it still lists the replicas that a merge has deleted.
+void Rescue::AddServedRanges(uint64_t inode, const std::string& path) {
+  v1::GetFileRequest request;
+  request.set_path(path);
+  const absl::StatusOr<v1::GetFileResponse> file = GetWholeFile(master_, std::move(request));
+  if (!file.ok() || file->attributes().inode() != inode) return;
+  for (const v1::ChunkInfo& info : file->chunks()) {
+    const v1::Chunk& chunk = info.chunk();
+    if (chunk.handle() >= kept_below_) return;
+    uint64_t length = chunk.tier() == v1::TIER_COLD ? chunk.length() : 0;
+    for (const v1::ReplicaInfo& replica : info.replicas())
+      if (!replica.damaged() && !replica.differs()) length = std::max(length, replica.length());
+    safe_.emplace(inode, chunk.base_offset(), chunk.base_offset() + length);
+  }
+}
+
+bool Rescue::HasOtherCopy(const v1::UnknownChunk& chunk) {
+  if (!chunk.path().empty() && inspected_.insert(chunk.inode()).second)
+    AddServedRanges(chunk.inode(), chunk.path());
+  uint64_t at = chunk.offset();
+  for (auto range = safe_.lower_bound({chunk.inode(), 0, 0}); range != safe_.end(); ++range) {
+    const auto [inode, begin, end] = *range;
+    if (inode != chunk.inode() || begin > at) break;
+    at = std::max(at, end);
+  }
+  return at >= chunk.offset() + chunk.length();
+}
+
 std::optional<SavedFile> Rescue::Save(LostFile file) {
   SavedFile saved{.path = file.path};
   for (const v1::UnknownChunk& chunk : file.chunks)
@@ -80,8 +109,10 @@ std::optional<SavedFile> Rescue::Save(LostFile file) {
 }
 
 std::optional<SavedFile> Rescue::SaveIfLeftOut(v1::UnknownChunk chunk) {
-  const bool may_be_unique = chunk.replicas_size() == 1 || diverged_.contains(chunk.inode());
-  if (!may_be_unique || chunk.length() == 0 || used_.contains(chunk.handle())) return std::nullopt;
+  if (chunk.length() == 0 || used_.contains(chunk.handle())) return std::nullopt;
+  const bool may_be_unique =
+      chunk.replicas_size() == 1 || diverged_.contains(chunk.inode()) || !HasOtherCopy(chunk);
+  if (!may_be_unique) return std::nullopt;
   SavedFile saved{.local = StrCat(directory_, "/inode-", chunk.inode(), ".offset-", chunk.offset(),
                                   ".chunk-", chunk.handle()),
                   .is_left_out = true};
@@ -117,6 +148,8 @@ absl::Status Rescue::Write(const LostFile& lost, SavedFile& saved) {
     used_.insert(piece.handle());
     AddGap(saved, at, piece.offset() - at, NoReplicaError());
     APPENDFS_ASSIGN_OR_RETURN(const ChunkRescue::Rescued rescued, chunks_.Read(piece, sink));
+    if (!saved.is_left_out)
+      safe_.emplace(lost.inode, piece.offset(), piece.offset() + rescued.bytes);
     at = piece.offset() + rescued.length;
     AddGap(saved, piece.offset() + rescued.bytes, rescued.length - rescued.bytes, rescued.error);
   }

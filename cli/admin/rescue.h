@@ -4,6 +4,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -34,9 +35,10 @@ struct SavedFile {
 // the restored cluster has the file's start, and otherwise as inode-NUMBER.
 class Rescue {
  public:
-  Rescue(Client& client, ChunkRescue& chunks, const v1::RestoreRecord& restore,
-         std::string directory, bool show_progress)
+  Rescue(Client& client, const MasterAdminClient& master, ChunkRescue& chunks,
+         const v1::RestoreRecord& restore, std::string directory, bool show_progress)
       : client_(client),
+        master_(master),
         chunks_(chunks),
         unknown_from_(restore.unknown_from()),
         kept_below_(restore.kept_below()),
@@ -46,22 +48,28 @@ class Rescue {
   // Saves one file. Returns nullopt if the restored file is already complete.
   std::optional<SavedFile> Save(LostFile file);
   // Saves a chunk as a file of its own, if Save has not used it and it may have unique bytes: those
-  // that a recovery has cut off, or those of a file that grew between two restores. Call this after
-  // Save for all files.
+  // that a recovery has cut off, those of a file that grew between two restores, or any that are
+  // neither saved nor in the restored file's replicas. Call this after Save for all files.
   std::optional<SavedFile> SaveIfLeftOut(v1::UnknownChunk chunk);
 
  private:
   bool IsBetweenRestores(uint64_t handle) const;
   absl::StatusOr<uint64_t> LengthInBackup(InodeId inode);
+  void AddServedRanges(uint64_t inode, const std::string& path);
+  bool HasOtherCopy(const v1::UnknownChunk& chunk);
   absl::Status Write(const LostFile& lost, SavedFile& saved);
 
   Client& client_;
+  const MasterAdminClient& master_;
   ChunkRescue& chunks_;
   const uint64_t unknown_from_, kept_below_;  // as in RestoreRecord
   const std::string directory_;
   const bool show_progress_;
-  std::set<uint64_t> used_;      // the handles of the chunks that were saved
-  std::set<uint64_t> diverged_;  // the inodes that may have had different bytes at one offset
+  std::set<uint64_t> used_;       // the handles of the chunks that were saved
+  std::set<uint64_t> diverged_;   // the inodes that may have had different bytes at one offset
+  std::set<uint64_t> inspected_;  // the inodes for which AddServedRanges has run
+  // The inode, begin and end of each range that is saved, or that the cluster can serve.
+  std::set<std::tuple<uint64_t, uint64_t, uint64_t>> safe_;
 };
 
 // Prints one file's outcome as soon as it is saved. Prints nothing with --json, where `PrintSaved`

@@ -125,7 +125,7 @@ absl::StatusOr<ExitCode> SaveLostFiles(const Context& context, const std::string
   APPENDFS_RETURN_IF_ERROR(MakeNewDirectory(directory));
   APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<Client> client, context.Connect());
   ChunkRescue chunks(client->cluster_uuid(), master.options());
-  Rescue rescue(*client, chunks, unknown.restore(), directory,
+  Rescue rescue(*client, master, chunks, unknown.restore(), directory,
                 Progress::IsTerminal() && !output.json);
   std::vector<SavedFile> files;
   const std::vector<v1::UnknownChunk> lost(unknown.chunks().begin(), unknown.chunks().end());

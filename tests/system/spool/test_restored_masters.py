@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import Cluster
+from cluster import PATIENCE, Cluster
 from harness.logger_mount import logger_mount
 from harness.logs import opened, write_synced
 from harness.master_data import lose_the_disk, master
@@ -53,3 +53,33 @@ def test_every_accepted_line_is_saved(make_cluster: Callable[..., Cluster], tmp_
             return True
 
         wait_until(has_all_lines)
+
+
+@pytest.mark.slow
+def test_merged_chunk_with_the_only_copy_is_saved(
+    make_cluster: Callable[..., Cluster], tmp_path: Path
+) -> None:
+    def chunks() -> list[str]:
+        return [chunk["state"] for chunk in cluster.admin_file("/app.log")["chunks"]]
+
+    cluster, text = make_cluster(mounts=0, closed=False), ""
+    for setting in "park-after 1s", "repair-after 2s", "keep-merged 15s":
+        cluster.cli("admin", "config", "set", *setting.split())
+    for number in 1, 2, 3:  # a rolling restart under a writer leaves small chunks
+        cluster.cli("append", "/app.log", input=f"before {number}\n")
+        cluster.kill(f"cs{number}")
+        cluster.cli("append", "/app.log", input=f"during {number}\n")
+        text += f"before {number}\nduring {number}\n"
+        wait_until(lambda: chunks().count("sealed") >= number)
+        cluster.cli("admin", "backup", tmp_path / f"backup{number}")
+        cluster.restart(f"cs{number}")
+        wait_until(lambda: cluster.cli("admin", "status"))
+    wait_until(lambda: not list(cluster.dir.glob(f"cs?/chunks/01/{1:016x}.*")), PATIENCE,
+               "the first chunk is merged and deleted")
+    master("--data-dir", lose_the_disk(cluster, tmp_path / "lost"), "--restore",
+           tmp_path / "backup3")
+    cluster.restart("master")
+    wait_until(lambda: cluster.json("admin", "restored", check=False)["chunks"])
+    cluster.cli("admin", "restored", "--save-to", tmp_path / "saved", check=False)
+    (saved,) = (tmp_path / "saved").iterdir()
+    assert saved.read_text().startswith("before 1\n") and text.startswith(saved.read_text())
