@@ -35,6 +35,8 @@ inline constexpr uint32_t kProtocolWithProbes = 12;
 inline constexpr uint32_t kProtocolWithEndedRanges = 12;  // SecurityState.ended_ranges
 inline constexpr uint32_t kProtocolWithRotation = 12;
 inline constexpr uint32_t kProtocolWithDormantSpools = 13;
+// Size limits for each directory, the retirement of hosts, and files that get their name last.
+inline constexpr uint32_t kProtocolWithHostRules = 14;
 
 // Lets a test program speak another protocol version (tests/emulation).
 struct ProtocolEmulator {

@@ -25,6 +25,12 @@ inline bool HasReason(const absl::Status& status, Reason reason) {
 // A detail distinguishes errors that share a Reason (proto/types.proto).
 absl::Status WithDetail(v1::Error::Detail detail, absl::Status status);
 v1::Error::Detail DetailOf(const absl::Status& status);
+// Returns true if the cluster has not revoked the caller, but does not know it any more: it was
+// restored with a new CA, or has retired the host. A mount spools until its host has joined again.
+inline bool NeedsNewJoin(const absl::Status& status) {
+  const v1::Error::Detail detail = DetailOf(status);
+  return detail == v1::Error::UNTRUSTED_SERVER || detail == v1::Error::RETIRED;
+}
 // Records that the message names this path of the cluster, in single quotes. A guest is shown only
 // messages whose paths are all recorded (master/calls/guest_redaction.h).
 absl::Status WithPath(std::string_view path, absl::Status status);

@@ -49,6 +49,7 @@ master_state_sources = files(
   'state/ops/expiry_operations.cc',
   'state/ops/export_operations.cc',
   'state/ops/identity_operations.cc',
+  'state/ops/retirement_operations.cc',
   'state/ops/key_operations.cc',
   'state/ops/merging.cc',
   'state/ops/mutations.cc',
@@ -105,6 +106,7 @@ master_auth_sources = files(
   'auth/exports.cc',
   'auth/grant_key_rotator.cc',
   'auth/guests.cc',
+  'auth/host_retirer.cc',
   'auth/identities.cc',
   'auth/identity_binder.cc',
   'auth/identity_index.cc',
@@ -139,7 +141,8 @@ master_expiry_sources = files(
   'expiry/expiry_job.cc',
   'expiry/expiry_scan.cc',
   'expiry/rotated_by_age.cc',
-  'expiry/rule_change.cc')
+  'expiry/rule_change.cc',
+  'expiry/rule_scan.cc')
 
 # Continues logs in new files, by time and by size.
 master_rotation_sources = files(

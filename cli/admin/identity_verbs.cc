@@ -1,6 +1,8 @@
 // `appendfs admin identities`: lists, changes and revokes the identities of a closed cluster.
 #include <CLI/CLI.hpp>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "absl/strings/numbers.h"
 #include "cli/admin/exports.h"
@@ -55,14 +57,26 @@ Request RequestFor(const std::string& name_or_number) {
   return request;
 }
 
-absl::StatusOr<ExitCode> RevokeIdentity(const MasterAdminClient& master,
-                                        const std::string& name_or_number, Output& output) {
-  const auto request = RequestFor<v1::EndIdentityRequest>(name_or_number);
-  APPENDFS_ASSIGN_OR_RETURN(const v1::EndIdentityResponse answer, master.Call(request));
-  PrintRevoked(answer, output);
-  // A name may stand for a host, which is not locked out while it has another identity.
-  const bool may_have_access = !request.name().empty() && !answer.same_name().empty();
-  return answer.unconfirmed().empty() && !may_have_access ? ExitCode::kDone : ExitCode::kUnhealthy;
+// Continues after a name that cannot be revoked, as rm(1) does.
+absl::StatusOr<ExitCode> RevokeIdentities(const MasterAdminClient& master,
+                                          const std::vector<std::string>& names_or_numbers,
+                                          const Context& context, Output& output) {
+  ExitCode code = ExitCode::kDone;
+  for (const std::string& name_or_number : names_or_numbers) {
+    const auto request = RequestFor<v1::EndIdentityRequest>(name_or_number);
+    const absl::StatusOr<v1::EndIdentityResponse> answer = master.Call(request);
+    if (IsTransient(answer.status())) return answer.status();
+    if (!answer.ok()) {
+      code = context.Report(answer.status());
+      continue;
+    }
+    PrintRevoked(*answer, output);
+    // A name may stand for a host, which is not locked out while it has another identity.
+    const bool may_have_access = !request.name().empty() && !answer->same_name().empty();
+    if (code == ExitCode::kDone && (may_have_access || !answer->unconfirmed().empty()))
+      code = ExitCode::kUnhealthy;
+  }
+  return code;
 }
 
 void PrintGuest(const v1::IdentityInfo& guest, Output& output) {
@@ -229,16 +243,15 @@ void AddIdentityVerbs(CLI::App& admin, Context& context) {
           });
     };
   });
-  auto name_or_number = std::make_shared<std::string>();
-  AddVerb(*identities, context, "rm", "Revoke an identity permanently",
-          [&context, name_or_number] {
-            return RunMutatingCommand(
-                context, [name_or_number](const MasterAdminClient& master, Output& output) {
-                  return RevokeIdentity(master, *name_or_number, output);
-                });
+  auto names = std::make_shared<std::vector<std::string>>();
+  AddVerb(*identities, context, "rm", "Revoke identities permanently",
+          [&context, names] {
+            return RunMutatingCommand(context,
+                                      [&](const MasterAdminClient& master, Output& output) {
+                                        return RevokeIdentities(master, *names, context, output);
+                                      });
           })
-      ->add_option("NAME|N", *name_or_number,
-                   "Name or number of the identity, from 'admin identities'")
+      ->add_option("NAME|N", *names, "Names or numbers of identities, from 'admin identities'")
       ->required();
   AddChange(*identities, context);
 }

@@ -27,6 +27,7 @@ struct InviteOptions {
   // The export of a guest. An omitted option means no restriction, but an empty value is an error.
   std::optional<std::string> directory, rights, owner, read_as;
   bool per_host = false;
+  std::optional<std::string> retire_after;
 
   bool HasExport() const { return directory || rights || owner || read_as; }
 };
@@ -39,6 +40,14 @@ absl::Status SetExport(const InviteOptions& options, v1::InviteRequest& request)
   APPENDFS_ASSIGN_OR_RETURN(*request.mutable_path(),
                             NormalizePath(options.directory.value_or("/")));
   request.set_per_host(options.per_host);
+  if (const auto& text = options.retire_after) {
+    // A number without a unit would mean seconds, and retire each host that reboots.
+    const absl::StatusOr<std::chrono::milliseconds> time = ParseDuration(*text, /*bare=*/{});
+    if (!time.ok() || *time < std::chrono::seconds(1))
+      return MakeError(v1::INVALID, StrCat("--retire-after ", *text,
+                                           ": expected a duration with a unit, such as 1h or 7d"));
+    request.set_retire_after_ms(static_cast<uint64_t>(time->count()));
+  }
   v1::Export& terms = *request.mutable_export_();
   APPENDFS_ASSIGN_OR_RETURN(const v1::Rights rights, ParseRights(options.rights.value_or("write")));
   terms.set_rights(rights);
@@ -105,6 +114,7 @@ void PrintInvitation(const v1::InviteRequest& request, const v1::InviteResponse&
               {"line", line}};
     AddExport(json, role, request.path(), request.export_());
     json["per_host"] = request.per_host();
+    json["retire_after_seconds"] = request.retire_after_ms() / 1000;
     json["warning"] = made.warning();
     output.out << ToPrettyText(json) << "\n";
     return;
@@ -121,14 +131,16 @@ void PrintInvitation(const v1::InviteRequest& request, const v1::InviteResponse&
 absl::StatusOr<v1::InviteResponse> Invite(const MasterAdminClient& master,
                                           const v1::InviteRequest& request) {
   APPENDFS_ASSIGN_OR_RETURN(v1::InviteResponse made, master.Call(request));
-  const bool has_per_host = made.per_host() == request.per_host();
-  if (has_per_host && made.has_read_as() == request.export_().has_read_as()) return made;
+  std::string_view ignored;
+  if (made.retire_after_ms() != request.retire_after_ms()) ignored = "--retire-after";
+  if (made.has_read_as() != request.export_().has_read_as()) ignored = "--read-as";
+  if (made.per_host() != request.per_host()) ignored = "--per-host";
+  if (ignored.empty()) return made;
   // That token would allow more than was asked for. It is never shown, so it is harmless.
   v1::RemoveInvitationRequest removal;
   removal.set_number(made.invitation());
   master.Call(removal).status().IgnoreError();
-  return MakeError(v1::VERSION_MISMATCH, StrCat("the leader runs a release without ",
-                                                has_per_host ? "--read-as" : "--per-host",
+  return MakeError(v1::VERSION_MISMATCH, StrCat("the leader runs a release without ", ignored,
                                                 ": upgrade the masters first"));
 }
 
@@ -163,10 +175,16 @@ void AddInvite(CLI::App& admin, Context& context) {
   CLI::Option* const directory = context.ChangesPath(
       invite->add_option("--directory", options->directory,
                          "Restrict a mount to this directory, which becomes its root"));
+  CLI::Option* const per_host =
+      invite
+          ->add_flag("--per-host", options->per_host,
+                     "Give each host its own subdirectory of --directory, named after the host")
+          ->needs(directory);
   invite
-      ->add_flag("--per-host", options->per_host,
-                 "Give each host its own subdirectory of --directory, named after the host")
-      ->needs(directory);
+      ->add_option("--retire-after", options->retire_after,
+                   "Retire a host that has been stopped with nothing waiting, or dismissed, for "
+                   "this long, such as 7d")
+      ->needs(per_host);
   invite
       ->add_option("--rights", options->rights,
                    "Restrict a mount to read (read-only), append (also create and append) or write "
@@ -229,6 +247,7 @@ void PrintInvitations(const v1::ListInvitationsResponse& invitations, Output& ou
                     {"made_by", one.made_by()}});
     AddExport(list.back(), one.role(), one.path(), one.export_());
     list.back()["per_host"] = one.per_host();
+    list.back()["retire_after_seconds"] = one.retire_after_ms() / 1000;
     if (one.per_host()) one.set_path(StrCat(one.path(), one.path() == "/" ? "" : "/", "HOST"));
     table.Add(one,
               {StrCat(one.number()), std::string(RoleName(one.role())), StrCat(one.uses_left()),

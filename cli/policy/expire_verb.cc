@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "cli/policy/hidden_limits.h"
 #include "cli/policy/rule_limits.h"
 #include "cli/policy/verbs.h"
 #include "cli/policy/visible_rules.h"
@@ -28,7 +29,8 @@ constexpr int kMaxPrintedFiles = 20;
 
 struct ExpireArguments {
   std::string path, after, above;
-  bool never = false, lift = false, resume = false, confirmed = false, dry_run = false;
+  bool each = false, never = false, lift = false, resume = false, confirmed = false,
+       dry_run = false;
   bool changes() const { return !after.empty() || !above.empty() || never || lift || resume; }
 };
 
@@ -45,7 +47,11 @@ absl::StatusOr<v1::SetExpiryRequest> ToExpiryRequest(const ExpireArguments& argu
   if (!arguments.above.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t bytes,
                               ParseLimitBytes("--above", arguments.above, "500G"));
-    request.set_above_bytes(bytes);
+    // An older master ignores each_bytes, and so must not get the limit for the whole tree.
+    if (arguments.each && bytes != 0)
+      request.set_each_bytes(bytes);
+    else
+      request.set_above_bytes(bytes);
   }
   return request;
 }
@@ -75,12 +81,50 @@ Json ExpiryRulesToJson(const v1::ListExpiryResponse& rules) {
     AddBytes(json, "path", rule.path());
     json.update({{"after_seconds", rule.after_seconds()},
                  {"above_bytes", rule.above_bytes()},
+                 {"each_bytes", rule.each_bytes()},
+                 {"at_limit", Json::array()},
+                 {"at_limit_count", rule.at_limit_count()},
                  {"state", ExpiryStateName(rule.state())},
                  {"problem", rule.problem()},
                  {"files", rule.files()},
                  {"bytes", rule.bytes()}});
+    for (const std::string& path : rule.at_limit())
+      AddBytes(json["at_limit"].emplace_back(), "path", path);
   }
   return list;
+}
+
+std::string DescribeSizeLimit(const v1::ExpiryInfo& rule) {
+  if (rule.each_bytes() != 0) return StrCat(HumanBytes(rule.each_bytes()), " each");
+  return rule.above_bytes() == 0 ? "-" : HumanBytes(rule.above_bytes());
+}
+
+std::string DescribeAtLimit(const v1::ExpiryInfo& rule) {
+  std::string text;
+  const int printed = std::min(rule.at_limit_size(), kMaxPrintedFiles);
+  for (int i = 0; i < printed; ++i)
+    text += StrCat(PrintableName(rule.at_limit(i)), " is at its limit of ",
+                   BytesWithUnit(rule.each_bytes()), "\n");
+  if (const uint64_t more = rule.at_limit_count() - static_cast<uint64_t>(printed); more > 0)
+    text += StrCat(Counted(more, "other directory of", "other directories of"), " ",
+                   PrintableName(rule.path()), " at the limit\n");
+  return text;
+}
+
+// The names of a rule's subdirectories may be hidden from the user, who then sees only their
+// number.
+absl::Status HideFullDirectories(const Context& context, v1::ListExpiryResponse& rules) {
+  for (v1::ExpiryInfo& rule : *rules.mutable_directories()) {
+    if (rule.at_limit().empty()) continue;
+    APPENDFS_ASSIGN_OR_RETURN(const bool sees_all, MaySeeAllNames(context));
+    if (sees_all) break;
+    if (rule.state() == v1::ExpiryInfo::BLOCKED)
+      rule.set_problem(
+          StrCat("expiry of ", PrintableName(rule.path()),
+                 " is blocked: run this command as root or as an operator to see why"));
+    rule.clear_at_limit();
+  }
+  return absl::OkStatus();
 }
 
 void PrintExpiryRules(const v1::ListExpiryResponse& rules, Output& output) {
@@ -88,14 +132,16 @@ void PrintExpiryRules(const v1::ListExpiryResponse& rules, Output& output) {
   table.Add({"AFTER", "ABOVE", "FILES", "SIZE", "STATE", "DIRECTORY"});
   std::string problems;
   for (const v1::ExpiryInfo& rule : rules.directories()) {
-    const bool exempt = rule.after_seconds() == 0 && rule.above_bytes() == 0;
+    const bool exempt =
+        rule.after_seconds() == 0 && rule.above_bytes() == 0 && rule.each_bytes() == 0;
     const bool counted = !exempt && rule.state() != v1::ExpiryInfo::WAITING &&
                          rule.state() != v1::ExpiryInfo::PAUSED;
     table.Add({rule.after_seconds() == 0 ? "-" : DurationToString(rule.after_seconds() * 1000),
-               rule.above_bytes() == 0 ? "-" : HumanBytes(rule.above_bytes()),
-               counted ? StrCat(rule.files()) : "-", counted ? HumanBytes(rule.bytes()) : "-",
+               DescribeSizeLimit(rule), counted ? StrCat(rule.files()) : "-",
+               counted ? HumanBytes(rule.bytes()) : "-",
                std::string(exempt ? "never" : ExpiryStateName(rule.state())),
                PrintableName(rule.path())});
+    problems += DescribeAtLimit(rule);
     if (!rule.problem().empty()) problems += StrCat(rule.problem(), "\n");
   }
   output.out << (rules.directories().empty() ? "no expiry rule applies\n" : table.Render())
@@ -169,6 +215,19 @@ absl::StatusOr<std::vector<std::string>> DirectoriesToChange(const MasterAdminCl
   return paths;
 }
 
+// Returns the options that would keep the limits of `inherited` that the command does not mention.
+std::vector<std::string> HiddenExpiryOptions(const v1::ExpiryInfo& inherited,
+                                             const ExpireArguments& arguments) {
+  std::vector<std::string> options;
+  if (arguments.after.empty() && arguments.above.empty()) return options;
+  if (arguments.after.empty() && inherited.after_seconds() != 0)
+    options.push_back(StrCat("--after ", DurationToString(inherited.after_seconds() * 1000)));
+  const uint64_t bytes = std::max(inherited.above_bytes(), inherited.each_bytes());
+  if (arguments.above.empty() && bytes != 0)
+    options.push_back(StrCat("--above ", SizeArgument(bytes)));
+  return options;
+}
+
 absl::StatusOr<ExitCode> Expire(const MasterAdminClient& master, const ExpireArguments& arguments,
                                 const Context& context, Output& output) {
   APPENDFS_ASSIGN_OR_RETURN(v1::SetExpiryRequest request, ToExpiryRequest(arguments));
@@ -184,7 +243,11 @@ absl::StatusOr<ExitCode> Expire(const MasterAdminClient& master, const ExpireArg
     for (const std::string& directory : directories) {
       request.set_path(directory);
       request.set_confirmed(arguments.confirmed);
+      const auto inherited = FindInheritedRule<v1::ListExpiryRequest>(master, directory);
       absl::StatusOr<v1::SetExpiryResponse> due = with_long_timeout.Call(request);
+      if (due.ok() && inherited)
+        WarnOfHiddenLimits(context, "expire", directory, inherited->path(),
+                           HiddenExpiryOptions(*inherited, arguments));
       if (due.ok() && !due->applied() && !arguments.dry_run && !output.json && IsInteractive()) {
         PrintDueFiles(*due, output);
         APPENDFS_RETURN_IF_ERROR(
@@ -193,19 +256,24 @@ absl::StatusOr<ExitCode> Expire(const MasterAdminClient& master, const ExpireArg
         request.set_confirmed(true);
         due = with_long_timeout.Call(request);
       }
+      if (due.ok() && due->each_bytes() < request.each_bytes())
+        due = MakeError(v1::VERSION_MISMATCH,
+                        "the size limit was not set, because the leader runs a release without "
+                        "--each: upgrade the masters first");
       if (!due.ok()) return WithPath(directory, due.status());
       needs_confirmation |= !due->applied() && !arguments.dry_run;
       Json& json = changes.emplace_back(DueFilesToJson(*due));
       AddBytes(json, "path", directory);
       json["applied"] = due->applied();
       if (!output.json) PrintDueFiles(*due, output);
-      if (due->applied() && request.above_bytes() != 0)
+      if (due->applied() && (request.above_bytes() != 0 || request.each_bytes() != 0))
         WarnOfQuotasBelowExpiry(master, directory, context);
     }
   }
   absl::StatusOr<v1::ListExpiryResponse> rules = ExpiryAt(master, path);
   if (!rules.ok()) return path.empty() ? rules.status() : WithPath(arguments.path, rules.status());
   APPENDFS_RETURN_IF_ERROR(KeepVisibleRules(context, *rules->mutable_directories()));
+  APPENDFS_RETURN_IF_ERROR(HideFullDirectories(context, *rules));
   if (output.json)
     output.out << ToPrettyText({{"directories", ExpiryRulesToJson(*rules)}, {"changes", changes}})
                << "\n";
@@ -241,6 +309,9 @@ void AddExpireVerb(CLI::App& app, Context& context) {
       "--above", arguments->above,
       "Delete the oldest files, without the trash, while the directory is larger than this, "
       "such as 500G, or off");
+  verb->add_flag("--each", arguments->each,
+                 "Apply --above to each directory directly below DIR, such as that of each host")
+      ->needs(above);
   CLI::Option* const never =
       verb->add_flag("--never", arguments->never, "Exempt the directory from the rules above it")
           ->excludes(after, above);

@@ -120,7 +120,7 @@ void WarnOfQuotasBelowExpiry(const MasterAdminClient& master, const std::string&
       const uint64_t limit = rule.path() == quota.path()
                                  ? SizeLimitUnderQuota(rule.above_bytes(), quota.max_bytes())
                                  : rule.above_bytes();
-      kept += std::min(limit, UINT64_MAX - kept);
+      kept += std::min(std::max(limit, rule.each_bytes()), UINT64_MAX - kept);
     }
     if (quota.max_bytes() != 0 && kept >= quota.max_bytes())
       context.Warn(StrCat(

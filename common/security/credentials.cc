@@ -186,6 +186,10 @@ absl::Status Credentials::CheckLocked(const Subject& other) const {
   if (identity_ != nullptr && other.cluster_uuid != identity_->subject().cluster_uuid)
     return refuse(StrCat("belongs to cluster ", other.cluster_uuid, ", but this is cluster ",
                          identity_->subject().cluster_uuid, ": check the address"));
+  if (std::ranges::count(state_.retired(), other.number) > 0)
+    return WithDetail(v1::Error::RETIRED,
+                      refuse("was retired, because its host had stopped: join again with "
+                             "'appendfs join' and the hosts' token"));
   if (IsRevoked(state_, other.number))
     return refuse(
         StrCat("has no valid identity any more: identity ", other.number,

@@ -34,8 +34,6 @@ constexpr Duration kAckPollInterval = std::chrono::milliseconds(100);
 // How long to wait for chunkservers to acknowledge a change. They do so in their heartbeats, at
 // least once a second.
 constexpr Duration kAckTimeout = std::chrono::seconds(3);
-// The number of revoked clients that stay listed by name.
-constexpr uint32_t kKeepRevoked = 1000;
 // How many other identities a revocation lists. A whole fleet may share one host name.
 constexpr size_t kMaxSameName = 20;
 
@@ -127,6 +125,7 @@ Identities::Identities(Context context, std::unique_ptr<Executor> executor)
       grant_keys_(context_, log_),
       keys_(context_, log_, binder_),
       ca_rotation_(context_, log_, binder_),
+      retirer_(context_, log_),
       executor_(std::move(executor)) {
   log_.Refresh();
   work_.PostAfter(kTick, [this] { Tick(); });
@@ -142,6 +141,7 @@ void Identities::Tick() {
     grant_keys_.Tick();
     keys_.Tick();
     ca_rotation_.Tick();
+    retirer_.Tick();
   }
   work_.PostAfter(kTick, [this] { Tick(); });
 }
@@ -247,6 +247,11 @@ void Identities::InviteGuest(const v1::InviteRequest& request, const Requester& 
   // unchanged.
   const absl::Status free = log_.index().CheckNameIsFree(request.name());
   if (!free.ok()) return std::move(done)(free);
+  if (request.retire_after_ms() != 0)
+    if (absl::Status all =
+            CheckAllSupport(context_.masters, kProtocolWithHostRules, "--retire-after");
+        !all.ok())
+      return std::move(done)(all);
   exports_.Prepare(request, [this, request, requester,
                              done = std::move(done)](absl::StatusOr<Exports::Ready> ready) mutable {
     if (!ready.ok()) return std::move(done)(ready.status());

@@ -13,6 +13,7 @@
 #include "master/auth/enrollment.h"
 #include "master/auth/exports.h"
 #include "master/auth/grant_key_rotator.h"
+#include "master/auth/host_retirer.h"
 #include "master/auth/identity_binder.h"
 #include "master/auth/identity_context.h"
 #include "master/auth/identity_log.h"
@@ -137,6 +138,7 @@ class Identities {
   GrantKeyRotator grant_keys_;
   KeyRotator keys_;
   CaRotation ca_rotation_;
+  HostRetirer retirer_;
   // Declared last because its tasks use the other members.
   const std::unique_ptr<Executor> executor_;
 };

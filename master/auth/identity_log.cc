@@ -182,6 +182,7 @@ void IdentityLog::Refresh() {
     {
       absl::MutexLock lock(&mutex_);
       server_state_ = WithoutPlaintextMasters(state, masters);
+      server_state_.clear_retired();
       client_state_ = WithoutClients(server_state_, identities);
       state_ = std::move(state);
       inviting_hash_ = std::move(hash);

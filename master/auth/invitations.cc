@@ -24,6 +24,7 @@ constexpr uint64_t kHourMs = 3'600'000, kDayMs = 24 * kHourMs;
 // Tokens for guests may last longer: they serve many nodes that are added later, and each node only
 // gets access to its directory.
 constexpr uint64_t kMaxLifetimeMs = 7 * kDayMs, kMaxGuestLifetimeMs = 30 * kDayMs;
+constexpr uint64_t kMaxRetireAfterMs = 3660 * kDayMs;
 constexpr uint32_t kMaxUses = 10'000;
 
 uint64_t Milliseconds(Duration time) {
@@ -60,6 +61,10 @@ absl::Status Invitations::Check(const v1::InviteRequest& request) {
   if (is_guest) APPENDFS_RETURN_IF_ERROR(Exports::Check(request));
   if (request.per_host() && !is_guest)
     return MakeError(v1::INVALID, "only a guest's join token can give a directory to each host");
+  if (request.retire_after_ms() != 0 && !request.per_host())
+    return MakeError(v1::INVALID, "only the hosts of a per-host join token can retire");
+  if (request.retire_after_ms() > kMaxRetireAfterMs)
+    return MakeError(v1::INVALID, "the time until a host retires can be at most ten years");
   if (request.name().empty()) return absl::OkStatus();
   if (request.uses() > 1)
     return MakeError(v1::INVALID, "a join token with a name can be used only once");
@@ -106,6 +111,7 @@ void Invitations::Add(const v1::InviteRequest& request, const Requester& request
   invitation.set_inviter(requester.number);
   invitation.set_lasts_ms(invitation.left_ms());
   invitation.set_per_host(request.per_host());
+  invitation.set_retire_after_ms(request.retire_after_ms());
   const std::string secret_hash = Sha256(token.secret);
   invitation.set_secret_hash(request.per_host() ? PerHostSecretHash(secret_hash) : secret_hash);
   invitation.set_name(request.name());
@@ -121,6 +127,7 @@ void Invitations::Add(const v1::InviteRequest& request, const Requester& request
     response.set_line(ToText(token));
     response.set_invitation(added->id());
     response.set_per_host(invitation.per_host());
+    response.set_retire_after_ms(invitation.retire_after_ms());
     response.set_has_read_as(invitation.export_().has_read_as());
     response.set_until_ns(context_.clock.WallNanos() + invitation.left_ms() * 1'000'000);
     std::move(done)(std::move(response));
@@ -143,6 +150,7 @@ absl::StatusOr<v1::ListInvitationsResponse> Invitations::List() const {
     invitation.set_made_by(record.made_by());
     invitation.set_name(record.name());
     invitation.set_per_host(record.per_host());
+    invitation.set_retire_after_ms(record.retire_after_ms());
     if (!record.has_export_()) continue;
     invitation.set_path(PathOf(*tables, record.export_()));
     *invitation.mutable_export_() = record.export_();

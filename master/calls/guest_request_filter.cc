@@ -127,7 +127,7 @@ absl::Status GuestRequestFilter::CheckTimes(const v1::SetAttributesRequest& requ
   if (!backdates) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::InodeRecord> record,
                             FindInode(tables_, InodeId(request.inode())));
-  if (!record || record->attributes().type() != v1::REGULAR ||
+  if (!record || record->attributes().type() != v1::REGULAR || record->unnamed() ||
       IsPartialUpload(*record, record->unfinished_name()))
     return absl::OkStatus();
   return RequireRights(v1::RIGHTS_WRITE, "set the time of a file to the past");

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "master/expiry/expiry_clock.h"
+#include "master/expiry/rule_scan.h"
 
 namespace appendfs {
 namespace {
@@ -37,7 +38,8 @@ class ExpiryJob::Task final : public RuleTask {
   Task(ExpiryJob& job, const v1::ExpiryRule& rule) : job_(job), clock_(job.source_.clock, rule) {}
 
   void OnPolicy(const v1::QuotaRecord& policy) override {
-    limit_ = SizeLimitUnderQuota(policy.expiry().above_bytes(), policy.max_bytes());
+    limit_ = std::max(policy.expiry().each_bytes(),
+                      SizeLimitUnderQuota(policy.expiry().above_bytes(), policy.max_bytes()));
     grown_ += policy.used_bytes() - std::min(policy.used_bytes(), used_);
     used_ = policy.used_bytes();
   }
@@ -60,7 +62,7 @@ class ExpiryJob::Task final : public RuleTask {
     pass_ = Pass{
         .rule = rule,
         .time_ns = time_ns,
-        .scan = std::make_unique<ExpiryScan>(std::move(tables), rule, job_.ScanOptions(time_ns)),
+        .scan = std::make_unique<RuleScan>(std::move(tables), rule, job_.ScanOptions(time_ns)),
         .must_save_time = time_ns >= rule.rule.time_ns() + ExpiryClock::SaveIntervalNs(rule.rule)};
     return absl::OkStatus();
   }
@@ -71,13 +73,13 @@ class ExpiryJob::Task final : public RuleTask {
     if (pass_->scan) {
       const absl::StatusOr<bool> is_complete = pass_->scan->Step();
       if (is_complete.ok() && !*is_complete) return JobStep();
-      if (absl::Status status = is_complete.ok() ? FinishScan() : is_complete.status();
-          !status.ok()) {
+      if (!is_complete.ok()) {
         job_.environment_.on_report({.directory = pass_->rule.directory,
                                      .rule_id = pass_->rule.rule.id(),
-                                     .failure = status});
-        return status;
+                                     .failure = is_complete.status()});
+        return is_complete.status();
       }
+      FinishScan();
     }
     if (!pass_->rotations.empty()) return NextRotations();
     if (std::exchange(pass_->must_save_time, false) || pass_->next < pass_->plan.due.size())
@@ -102,7 +104,7 @@ class ExpiryJob::Task final : public RuleTask {
   struct Pass {
     DirectoryExpiry rule;
     uint64_t time_ns = 0;
-    std::unique_ptr<ExpiryScan> scan;  // null once it is complete
+    std::unique_ptr<RuleScan> scan;  // null once it is complete
     ExpiryPlan plan;
     std::vector<v1::RotateOp> rotations;  // the current logs, which are taken out of `plan.due`
     size_t next = 0;                      // index in `plan.due`
@@ -110,12 +112,11 @@ class ExpiryJob::Task final : public RuleTask {
     bool must_save_time = false;
   };
 
-  absl::Status FinishScan() {
-    ExpiryPlan& plan = pass_->plan;
-    APPENDFS_ASSIGN_OR_RETURN(plan, pass_->scan->Finish());
+  void FinishScan() {
+    ExpiryPlan& plan = pass_->plan = pass_->scan->Finish();
+    left_ = pass_->scan->most_left();
     pass_->scan.reset();
     pass_->rotations = TakeRotations(plan.due);
-    left_ = plan.left.bytes;
     is_waiting_ = std::cmp_less(std::ranges::count(plan.due, true, &ExpiryCandidate::by_size),
                                 plan.by_size.files);
     const v1::ExpiryRule& rule = pass_->rule.rule;
@@ -128,11 +129,11 @@ class ExpiryJob::Task final : public RuleTask {
          .not_uploaded = plan.not_uploaded,
          .not_rotated = plan.due.empty() ? plan.not_rotated : ExpiryPlan::Total(),
          .is_blocked = plan.is_blocked,
+         .full = std::move(plan.full),
          .clock_lag = rule.after_seconds() == 0 ? Duration() : clock_.lag()});
     pass_->files = plan.due.size();
     for (EmptyDirectory& one : plan.emptied)
       plan.due.push_back({.parent = one.parent, .inode = one.inode, .name = std::move(one.name)});
-    return absl::OkStatus();
   }
 
   JobStep NextRotations() {

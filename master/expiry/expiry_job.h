@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <vector>
 
 #include "master/expiry/expiry_scan.h"
 #include "master/jobs/rule_scheduler.h"
@@ -22,6 +23,7 @@ class ExpiryJob final : public RuleScheduler {
     ExpiryPlan::Total left, open, retained, not_uploaded;
     ExpiryPlan::Total not_rotated;  // zero while other removals may still free the quota
     bool is_blocked = false;
+    std::vector<ExpiryPlan::FullDirectory> full;
     Duration clock_lag{};
     absl::Status failure;  // why the scan did not finish; the totals are unknown then
   };

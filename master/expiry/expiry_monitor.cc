@@ -2,6 +2,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <string>
@@ -19,7 +20,7 @@ namespace {
 
 constexpr Duration kMaxClockLag = std::chrono::hours(24);
 constexpr Duration kRemovalEventInterval = std::chrono::minutes(10);
-constexpr int kMaxExpiryReasons = 5;
+constexpr int kMaxExpiryReasons = 5, kMaxListedAtLimit = 100;
 
 std::string DescribeTotal(const ExpiryPlan::Total& total) {
   return StrCat(Counted(total.files, "file"), " (", BytesToString(total.bytes), ")");
@@ -78,6 +79,7 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryMonitor::Describe(const KeyValueReader& tab
   info.set_path(path.empty() ? "/" : path);
   info.set_after_seconds(rule.rule.after_seconds());
   info.set_above_bytes(rule.rule.above_bytes());
+  info.set_each_bytes(rule.rule.each_bytes());
   const auto set_problem = [&info](v1::ExpiryInfo::State state, const std::string& text) {
     info.set_state(state);
     info.set_problem(StrCat("expiry of ", EscapeControls(info.path()), text));
@@ -95,9 +97,15 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryMonitor::Describe(const KeyValueReader& tab
     set_problem(v1::ExpiryInfo::BLOCKED,
                 StrCat(" cannot read the metadata: ", FromAbsl(report.failure.message())));
   } else if (report.is_blocked) {
+    const ExpiryPlan::FullDirectory* const part = report.full.empty() ? nullptr : &report.full[0];
     set_problem(v1::ExpiryInfo::BLOCKED,
-                StrCat(" cannot meet its limit of ", BytesToString(rule.rule.above_bytes()), ": ",
-                       DescribeTotal(report.open), " in use, ", DescribeTotal(report.retained),
+                StrCat(" cannot meet its limit of ",
+                       BytesToString(std::max(rule.rule.above_bytes(), rule.rule.each_bytes())),
+                       part ? StrCat(" in ", EscapeControls(PathOfDirectory(tables, part->inode)
+                                                                .value_or("a removed directory")))
+                            : "",
+                       ": ", DescribeTotal(part ? part->open : report.open), " in use, ",
+                       DescribeTotal(part ? part->retained : report.retained),
                        " retained; rotate the open logs (appendfs rotate), or raise the limit"));
   } else if (report.not_rotated.files > 0) {
     set_problem(v1::ExpiryInfo::BLOCKED,
@@ -118,6 +126,14 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryMonitor::Describe(const KeyValueReader& tab
   }
   info.set_files(report.left.files + report.not_uploaded.files);
   info.set_bytes(report.left.bytes + report.not_uploaded.bytes);
+  if (paused) return info;
+  info.set_at_limit_count(report.full.size());
+  for (const ExpiryPlan::FullDirectory& directory : report.full) {
+    if (info.at_limit_size() == kMaxListedAtLimit) break;
+    // It may have been removed since the scan.
+    if (const auto full = PathOfDirectory(tables, directory.inode); full.ok())
+      info.add_at_limit(*full);
+  }
   return info;
 }
 

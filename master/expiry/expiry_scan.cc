@@ -38,26 +38,42 @@ ExpiryScan::ExpiryScan(std::shared_ptr<const KeyValueReader> tables, DirectoryEx
       rule_(std::move(rule)),
       options_(std::move(options)),
       rotated_(*tables_),
-      walk_(*tables_,
-            rule_.rule.after_seconds() != 0 || rule_.rule.above_bytes() != 0 ? rule_.directory
-                                                                             : InodeId(),
+      walk_(*tables_, HasLimits(rule_.rule) ? rule_.directory : InodeId(),
             std::bind_front(&RotatedByAge::AddDirectory, &rotated_),
             std::bind_front(&ExpiryScan::VisitDirectory, this)) {}
 
+absl::StatusOr<uint64_t> ExpiryScan::SizeLimit() const {
+  return options_.is_part ? rule_.rule.above_bytes() : EffectiveSizeLimit(*tables_, rule_);
+}
+
 absl::StatusOr<bool> ExpiryScan::VisitDirectory(const v1::InodeRecord& directory) {
+  ++visited_;
+  APPENDFS_RETURN_IF_ERROR(AddIfEmptied(directory));
+  const InodeId inode(directory.attributes().inode());
   APPENDFS_ASSIGN_OR_RETURN(const auto own_rule, OwnExpiryRule(*tables_, directory));
-  if (own_rule && InodeId(directory.attributes().inode()) != options_.lifted) return true;
-  APPENDFS_ASSIGN_OR_RETURN(const auto emptied, ListEmptiedHostDirectory(*tables_, directory));
+  if (own_rule && inode != options_.lifted) return true;
+  if (rule_.rule.each_bytes() == 0) return false;
+  parts_.push_back(inode);
+  return true;
+}
+
+absl::Status ExpiryScan::AddIfEmptied(const v1::InodeRecord& directory) {
+  APPENDFS_ASSIGN_OR_RETURN(const EmptiedHostDirectory emptied,
+                            ListEmptiedHostDirectory(*tables_, directory));
   // After a restore or a CA rotation, every host counts as retired until it joins again.
   const auto is_old = [this](const EmptyDirectory& one) {
     return IsAgeExceeded(one.changed_ns, rule_.rule, options_.time_ns);
   };
-  if (std::ranges::all_of(emptied, is_old))
-    plan_.emptied.insert(plan_.emptied.end(), emptied.begin(), emptied.end());
-  return false;
+  if (emptied.host_has_left || std::ranges::all_of(emptied.tree, is_old))
+    plan_.emptied.insert(plan_.emptied.end(), emptied.tree.begin(), emptied.tree.end());
+  return absl::OkStatus();
 }
 
 absl::StatusOr<bool> ExpiryScan::Step() {
+  if (visited_++ == 0 && rule_.directory && !options_.is_part) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord top, GetDirectory(*tables_, rule_.directory));
+    APPENDFS_RETURN_IF_ERROR(AddIfEmptied(top));
+  }
   APPENDFS_ASSIGN_OR_RETURN(const bool is_walked,
                             walk_.Step(std::bind_front(&ExpiryScan::VisitFile, this)));
   if (!is_walked) return false;
@@ -81,7 +97,7 @@ absl::StatusOr<bool> ExpiryScan::StepThroughRotated() {
 }
 
 absl::StatusOr<bool> ExpiryScan::NeedsCandidatesFrom(uint64_t order_ns) const {
-  APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, EffectiveSizeLimit(*tables_, rule_));
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, SizeLimit());
   if (limit == 0 || (!has_all_oldest_ && oldest_.front().order_ns < order_ns)) return false;
   uint64_t bytes = plan_.left.bytes + rotated_.bytes();
   for (const ExpiryCandidate& file : oldest_)
@@ -91,6 +107,7 @@ absl::StatusOr<bool> ExpiryScan::NeedsCandidatesFrom(uint64_t order_ns) const {
 
 absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::string& name,
                                    InodeId inode) {
+  ++visited_;
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, GetInode(*tables_, inode));
   APPENDFS_ASSIGN_OR_RETURN(auto tail, GrowingTail(*tables_, file));
   APPENDFS_ASSIGN_OR_RETURN(const bool is_retained,
@@ -199,7 +216,7 @@ absl::StatusOr<ExpiryPlan> ExpiryScan::Finish() {
   std::ranges::sort_heap(oldest_, IsOlder);
   if (PLANTED(kExpireCountsTrash))
     plan_.left.bytes = PoliciesFor(*tables_, rule_.directory)->front().used_bytes();
-  APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, EffectiveSizeLimit(*tables_, rule_));
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, SizeLimit());
   InodeId previous;
   std::optional<uint64_t> deferred_bytes;  // of the youngest file that only a later scan can remove
   for (ExpiryCandidate& file : oldest_) {

@@ -38,6 +38,14 @@ struct ExpiryPlan {
   struct Total {
     uint64_t files = 0, bytes = 0;
   };
+  // A directory that has used most of ExpiryRule.each_bytes.
+  struct FullDirectory {
+    InodeId inode;
+    uint64_t bytes = 0;  // before the removals
+    Total open, retained;
+    bool is_blocked = false;
+  };
+  std::vector<FullDirectory> full;      // the blocked ones first, then the largest
   std::vector<ExpiryCandidate> due;     // by age, then by size; the oldest first
   std::vector<EmptyDirectory> emptied;  // of retired hosts, each before its parent
   Total by_age, by_size;                // `by_age` includes files that did not fit into `due`
@@ -50,7 +58,7 @@ struct ExpiryPlan {
   bool is_blocked = false;                         // `left` exceeds the size limit for good
 };
 
-// Finds the files that are due under one rule, in small steps. It reads a single snapshot, because
+// Finds the files that are due in one tree, in small steps. It reads a single snapshot, because
 // a file that is renamed between two snapshots could be counted twice, and the excess would be
 // deleted. Subdirectories with a rule of their own are skipped. Of the rotated files, it reads only
 // the oldest, and takes the totals of the others from the log index. Not thread-safe.
@@ -72,6 +80,8 @@ class ExpiryScan {
     // chunks. With the latter, a file that is closed but not yet at rest can be due by size.
     InodeId lifted;
     std::function<std::vector<uint64_t>(const std::vector<v1::Chunk>&)> tail_lengths;
+    // The tree is one of another scan's parts(), so its own quota does not lower the limit.
+    bool is_part = false;
   };
   ExpiryScan(std::shared_ptr<const KeyValueReader> tables, DirectoryExpiry rule, Options options);
 
@@ -80,6 +90,11 @@ class ExpiryScan {
   // Call once, when the scan is complete.
   absl::StatusOr<ExpiryPlan> Finish();
 
+  // Returns the directories that the scan has skipped because ExpiryRule.each_bytes applies to
+  // them.
+  const std::vector<InodeId>& parts() const { return parts_; }
+  uint64_t visited() const { return visited_; }  // files and directories
+
  private:
   struct GrowingFile {
     ExpiryCandidate file;
@@ -87,9 +102,11 @@ class ExpiryScan {
     bool is_removable = false;
   };
 
-  // Returns true if the directory has a rule of its own.
+  // Returns true if the directory belongs to another scan.
   absl::StatusOr<bool> VisitDirectory(const v1::InodeRecord& directory);
+  absl::Status AddIfEmptied(const v1::InodeRecord& directory);
   absl::Status VisitFile(const v1::InodeRecord& directory, const std::string& name, InodeId inode);
+  absl::StatusOr<uint64_t> SizeLimit() const;
   // Visits some of the oldest rotated files. Returns true if the others cannot be due.
   absl::StatusOr<bool> StepThroughRotated();
   // Returns true if the size limit may need a file with the order `order_ns` or later.
@@ -111,6 +128,8 @@ class ExpiryScan {
   std::vector<ExpiryCandidate> oldest_;  // removable files that are not due by age
   bool has_all_oldest_ = true;
   std::vector<GrowingFile> growing_;
+  std::vector<InodeId> parts_;
+  uint64_t visited_ = 0;
   ExpiryPlan plan_;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/protocol.h"
+#include "master/expiry/rule_scan.h"
 #include "master/state/ops/trash_table.h"
 #include "master/state/paths.h"
 #include "master/state/reads.h"
@@ -22,10 +23,18 @@ absl::StatusOr<v1::ExpiryRule> ChangedRule(const std::optional<v1::ExpiryRule>& 
   if (request.exempt()) return rule;
   if (before) rule = *before;
   if (request.has_after_seconds()) rule.set_after_seconds(request.after_seconds());
-  if (request.has_above_bytes()) rule.set_above_bytes(request.above_bytes());
+  // A forgotten option must not apply the limit of one host to all of them together.
+  if (request.above_bytes() != 0 && rule.each_bytes() != 0)
+    return MakeError(v1::INVALID,
+                     "the rule limits the size of each directory below it: add --each to change "
+                     "that limit, or first end it with --above off");
+  if (request.has_above_bytes() || request.has_each_bytes()) {
+    rule.set_above_bytes(request.has_each_bytes() ? 0 : request.above_bytes());
+    rule.set_each_bytes(request.each_bytes());
+  }
   if (rule.after_seconds() > kMaxAfterSeconds)
     return MakeError(v1::INVALID, "the age limit cannot be more than a hundred years");
-  if (rule.after_seconds() == 0 && rule.above_bytes() == 0)
+  if (!HasLimits(rule))
     return MakeError(v1::INVALID,
                      "the rule would have no limit: give --after or --above, remove the rule with "
                      "--lift, or exempt the directory with --never");
@@ -55,8 +64,7 @@ absl::StatusOr<v1::SetExpiryResponse> DescribePlan(const KeyValueReader& tables,
   return response;
 }
 
-absl::StatusOr<ExpiryPlan> RunWholeScan(ExpiryScan& scan,
-                                        const std::function<bool()>& is_cancelled) {
+absl::StatusOr<ExpiryPlan> RunWholeScan(RuleScan& scan, const std::function<bool()>& is_cancelled) {
   for (bool is_complete = false; !is_complete;) {
     if (is_cancelled()) return MakeError(v1::INTERRUPTED, "the caller cancelled the request");
     APPENDFS_ASSIGN_OR_RETURN(is_complete, scan.Step());
@@ -89,11 +97,14 @@ absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
     APPENDFS_ASSIGN_OR_RETURN(*change.op.mutable_rule(), ChangedRule(before, request));
     if (!in_use && !request.dry_run())
       APPENDFS_RETURN_IF_ERROR(CheckAllSupport(masters, kProtocolWithExpiry, "expiry"));
+    if (request.each_bytes() != 0 && !request.dry_run())
+      APPENDFS_RETURN_IF_ERROR(CheckAllSupport(masters, kProtocolWithHostRules, "--each"));
     effective = DirectoryExpiry{inode, change.op.rule()};
   }
-  ExpiryScan scan(tables, effective.value_or(DirectoryExpiry()), std::move(options));
+  RuleScan scan(tables, effective.value_or(DirectoryExpiry()), std::move(options));
   APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan, RunWholeScan(scan, is_cancelled));
   APPENDFS_ASSIGN_OR_RETURN(change.response, DescribePlan(*tables, plan));
+  change.response.set_each_bytes(change.op.rule().each_bytes());
   if (effective) {
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, EffectiveSizeLimit(*tables, *effective));
     if (limit != effective->rule.above_bytes()) change.response.set_lowered_above_bytes(limit);
@@ -114,7 +125,7 @@ absl::Status CheckQuotaRemovesNothing(const std::shared_ptr<const KeyValueReader
   const uint64_t limit = SizeLimitUnderQuota(rule->above_bytes(), max_bytes);
   if (limit >= before) return absl::OkStatus();
   rule->set_above_bytes(limit);
-  ExpiryScan scan(tables, {inode, *rule}, std::move(options));
+  RuleScan scan(tables, {inode, *rule}, std::move(options));
   APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan, RunWholeScan(scan, is_cancelled));
   return CheckFitsLoweredLimit(plan.left.bytes + plan.by_size.bytes, limit);
 }

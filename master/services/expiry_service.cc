@@ -45,10 +45,12 @@ class ExpiryService final : public v1::Expiry::CallbackService {
  private:
   static std::string Describe(const v1::SetExpiryOp& op) {
     if (!op.has_rule()) return "lifted";
-    const uint64_t seconds = op.rule().after_seconds(), bytes = op.rule().above_bytes();
+    const uint64_t seconds = op.rule().after_seconds(), each = op.rule().each_bytes();
+    const uint64_t bytes = each != 0 ? each : op.rule().above_bytes();
     if (seconds == 0 && bytes == 0) return "set to never";
     return StrCat("set to", seconds == 0 ? "" : StrCat(" after ", DurationToString(seconds * 1000)),
-                  bytes == 0 ? "" : StrCat(" above ", BytesToString(bytes)));
+                  bytes == 0 ? "" : StrCat(" above ", BytesToString(bytes)),
+                  each == 0 ? "" : " each");
   }
 
   void Set(grpc::CallbackServerContext& call, const v1::SetExpiryRequest& request,

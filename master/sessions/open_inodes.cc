@@ -350,10 +350,13 @@ void OpenInodes::Applied(const v1::MetaOp& op, const v1::MetaResult& result) {
     for (uint64_t inode : op.purge_trash().inodes()) AddOrphanLocked(InodeId(inode));
   }
   deciding_.clear();
-  if (op.make_node().open() && !result.has_error())
-    OpenLocked(ClientId(op.make_node().mutation().client_id()),
-               InodeId(result.make_node().entry().attributes().inode()), /*is_appendable=*/true,
-               LogIdOf(result.make_node().entry().attributes()));
+  if (result.has_error()) return;
+  const v1::Attributes& made = result.make_node().entry().attributes();
+  if (op.make_node().open())
+    OpenLocked(ClientId(op.make_node().mutation().client_id()), InodeId(made.inode()),
+               /*is_appendable=*/true, LogIdOf(made));
+  if (op.make_node().unnamed()) AddOrphanLocked(InodeId(made.inode()));
+  if (op.has_link()) open_orphans_.erase(InodeId(op.link().inode()));
 }
 
 void OpenInodes::Committed() {

@@ -130,9 +130,10 @@ v1::NoteSpoolOp SpoolTable::OnInherited(ClientId client, const v1::InheritedSpoo
   const bool is_older = host.empty();  // such a client counts no reports either
   // A rebooted host has all records of its old session. A host that was started from its disk
   // image, or rolled back to a snapshot without the backlog, must not hide that they are missing.
-  const bool has_all = (is_older || (host == spool.report.host() &&
-                                     report.reports() >= spool.report.fill().reports())) &&
-                       (spool.report.fill().bytes() == 0 || spool.copied_through != 0);
+  const bool has_all =
+      (is_older ||
+       (host == spool.report.host() && report.reports() >= spool.report.fill().reports())) &&
+      (spool.report.fill().bytes() == 0 || spool.copied_through != 0 || report.counts_backlogs());
   const bool dismissed = (spool.superseded && has_all) ||
                          (spool.dismissed && (spool.superseded || spool.silent_since_ns != 0));
   if (spool.dismissed != dismissed) changes.set_dismissed(spool.dismissed = dismissed);

@@ -56,7 +56,7 @@ absl::StatusOr<std::optional<DirectoryRule<Rule>>> NearestRule(const KeyValueRea
 
 // A rule without limits exempts its tree from the rules above it.
 inline bool HasLimits(const v1::ExpiryRule& rule) {
-  return rule.after_seconds() != 0 || rule.above_bytes() != 0;
+  return rule.after_seconds() != 0 || rule.above_bytes() != 0 || rule.each_bytes() != 0;
 }
 inline bool HasLimits(const v1::RotationRule& rule) {
   return rule.every_seconds() != 0 || rule.above_bytes() != 0;

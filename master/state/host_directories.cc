@@ -1,6 +1,7 @@
 #include "master/state/host_directories.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "master/state/directory_policy.h"
 #include "master/state/paths.h"
@@ -45,9 +46,9 @@ absl::StatusOr<bool> BelongsToRetiredHost(const KeyValueReader& tables, InodeId 
   return false;
 }
 
-absl::StatusOr<std::vector<EmptyDirectory>> ListEmptiedHostDirectory(
-    const KeyValueReader& tables, const v1::InodeRecord& directory) {
-  std::vector<EmptyDirectory> none;
+absl::StatusOr<EmptiedHostDirectory> ListEmptiedHostDirectory(const KeyValueReader& tables,
+                                                              const v1::InodeRecord& directory) {
+  EmptiedHostDirectory none;
   APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, directory));
   if (!IsOfRetiredHost(policy)) return none;
   const InodeId top(directory.attributes().inode());
@@ -73,7 +74,7 @@ absl::StatusOr<std::vector<EmptyDirectory>> ListEmptiedHostDirectory(
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, PathOfDirectory(tables, top));
   found.front().name = path.substr(path.rfind('/') + 1);
   std::ranges::reverse(found);
-  return found;
+  return EmptiedHostDirectory{std::move(found), policy.host_has_left()};
 }
 
 }  // namespace appendfs

@@ -24,10 +24,14 @@ struct EmptyDirectory {
   std::string name;
   uint64_t changed_ns = 0;  // its ctime
 };
-// If `directory` is that of a retired host and holds nothing but directories, returns all of them,
-// each before its parent. Otherwise returns none: a host that was revoked by mistake needs its
-// empty directories when it joins again.
-absl::StatusOr<std::vector<EmptyDirectory>> ListEmptiedHostDirectory(
-    const KeyValueReader& tables, const v1::InodeRecord& directory);
+struct EmptiedHostDirectory {
+  std::vector<EmptyDirectory> tree;  // each before its parent
+  bool host_has_left = false;        // as in QuotaRecord
+};
+// If `directory` is that of a retired host and holds nothing but directories, returns all of them.
+// Otherwise returns none: a host that was revoked by mistake needs its empty directories when it
+// joins again.
+absl::StatusOr<EmptiedHostDirectory> ListEmptiedHostDirectory(const KeyValueReader& tables,
+                                                              const v1::InodeRecord& directory);
 
 }  // namespace appendfs

@@ -239,6 +239,7 @@ absl::StatusOr<v1::SecurityState> ReadSecurityState(const KeyValueReader& tables
   for (const auto& [number, identity] : identities) {
     if (identity.ended()) {
       state.add_ended(number);
+      if (identity.retired()) state.add_retired(number);
     } else if (identity.key_floor() != 0) {
       v1::KeyFloor& floor = *state.add_keys();
       floor.set_number(number);

@@ -78,6 +78,7 @@ absl::StatusOr<v1::SecurityState> ReadSecurityState(const KeyValueReader& tables
 // Raises the version of the security state after a change. Does nothing if the cluster has no CA.
 absl::Status RaiseStateNumber(KeyValueTransaction& tables);
 
+inline constexpr uint32_t kKeepRevoked = 1000;  // the revoked clients that stay listed by name
 // Deletes the records of the oldest revoked clients, so that `keep` remain. They stay revoked,
 // because the security state then lists every unused number below them. Never deletes the record
 // of `spared`, of a server, of an external identity, or of an identity that still owns a session.

@@ -70,6 +70,8 @@
 //                    record of a revoked identity has been deleted
 //   invitation.N     InvitationRecord
 //   grant_keys       GrantKeys; absent: there has never been a guest
+//   host_clock       number: the milliseconds for which the cluster has had a leader while a host
+//                    that may retire was stopped
 //   retained_time    number: the milliseconds for which the cluster has had a leader since a
 //                    directory was first retained or a file sealed; absent: neither happened
 //   digests          empty: some chunks have a SHA-256 digest; absent: none ever had
@@ -163,6 +165,7 @@ inline constexpr std::string_view kForgottenIdentitiesKey = "forgotten_identitie
 inline constexpr std::string_view kInvitationPrefix = "invitation.";
 inline constexpr std::string_view kGrantKeysKey = "grant_keys";
 inline constexpr std::string_view kRetainedTimeKey = "retained_time";
+inline constexpr std::string_view kHostClockKey = "host_clock";
 inline constexpr std::string_view kDigestsKey = "digests";
 inline constexpr std::string_view kExpiryKey = "expiry";
 inline constexpr std::string_view kArchiveKey = "archive";

@@ -222,6 +222,10 @@ constexpr ProtocolAddition kAdditions[] = {
     {"appendfs.v1.MasterCall.plan_search", 14},
     {"appendfs.v1.SearchRequest.also", 14},
     {"appendfs.v1.SearchRequest.counts_seconds", 14},
+    {"appendfs.v1.InviteResponse.retire_after_ms", 14},
+    {"appendfs.v1.SetExpiryRequest.each_bytes", 14},
+    {"appendfs.v1.InheritedSpool.counts_backlogs", 14},
+    {"appendfs.v1.MakeNodeRequest.unnamed", 14},
 };
 constexpr int kUnknownField = 15'000;
 

@@ -41,6 +41,12 @@ Html RulePeriod(uint64_t seconds) {
   return HtmlOf(seconds == 0 ? "never" : FormatTimeSpan(seconds * 1000));
 }
 Html RuleSize(uint64_t bytes) { return HtmlOf(bytes == 0 ? "no limit" : Bytes(bytes)); }
+Html ExpirySize(const v1::ExpiryInfo& rule) {
+  if (rule.each_bytes() == 0) return RuleSize(rule.above_bytes());
+  return HtmlOf(StrCat(
+      Bytes(rule.each_bytes()), " each",
+      rule.at_limit_count() == 0 ? "" : StrCat(" (", rule.at_limit_count(), " at the limit)")));
+}
 
 std::string ShowSetting(const v1::Setting& setting, uint64_t value) {
   switch (setting.kind()) {
@@ -168,7 +174,7 @@ Html RulesPage(const v1::ListRotationResponse& rotation, const v1::ListExpiryRes
       {{"Directory"_html, true}, {"After"_html}, {"Above"_html}, {"Files"_html}, {"Size"_html}});
   for (const v1::ExpiryInfo& rule : expiry.directories())
     expiring.Row({RulePath(rule.path(), rule.problem()), RulePeriod(rule.after_seconds()),
-                  RuleSize(rule.above_bytes()), HtmlOf(FormatCount(rule.files())),
+                  ExpirySize(rule), HtmlOf(FormatCount(rule.files())),
                   HtmlOf(Bytes(rule.bytes()))});
   return RenderPage(
       {"rules", MenuItem::kRules, /*auto_refresh=*/true},

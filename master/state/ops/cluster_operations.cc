@@ -43,6 +43,12 @@ absl::Status ClearNoLocksFlags(KeyValueTransaction& tables) {
 }  // namespace
 
 absl::Status ApplyOpenSession(const v1::OpenSessionOp& request, Operation& operation) {
+  // A session may be too short for the leader to see it.
+  APPENDFS_ASSIGN_OR_RETURN(auto host, FindIdentity(operation.tables, request.identity()));
+  if (host && host->has_stopped_at_ms()) {
+    host->clear_stopped_at_ms();
+    PutIdentity(operation.tables, request.identity(), *host);
+  }
   APPENDFS_ASSIGN_OR_RETURN(const bool resumed, ResumeSpool(operation.tables, request));
   if (resumed) {
     operation.result.set_id(request.resume_client_id());

@@ -39,7 +39,8 @@ bool IsStricter(const v1::ExpiryRule& now, const v1::ExpiryRule& before) {
     return limit != 0 && (old == 0 || limit < old);
   };
   return is_lower(now.after_seconds(), before.after_seconds()) ||
-         is_lower(now.above_bytes(), before.above_bytes());
+         is_lower(now.above_bytes(), before.above_bytes()) ||
+         is_lower(now.each_bytes(), std::max(before.each_bytes(), before.above_bytes()));
 }
 
 }  // namespace

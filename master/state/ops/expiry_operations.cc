@@ -66,10 +66,7 @@ absl::StatusOr<bool> RemoveIfEmptied(Operation& operation, const v1::ExpireOp::F
   if (!dentry || dentry->inode() != entry.inode() || dentry->type() != v1::DIRECTORY) return false;
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(tables, inode));
   APPENDFS_ASSIGN_OR_RETURN(const bool is_retired, BelongsToRetiredHost(tables, inode));
-  APPENDFS_ASSIGN_OR_RETURN(const auto nearest, NearestExpiryRule(tables, inode));
-  if (!is_retired || !CheckEmpty(directory).ok() || !CheckMayMove(tables, inode).ok() || !nearest ||
-      nearest->directory != InodeId(operation.op.expire().directory()))
-    return false;
+  if (!is_retired || !CheckEmpty(directory).ok() || !CheckMayMove(tables, inode).ok()) return false;
   APPENDFS_RETURN_IF_ERROR(RemoveName(operation, parent, entry.name(), {inode, v1::DIRECTORY}));
   APPENDFS_RETURN_IF_ERROR(DropLink(operation, inode, parent, entry.name()));
   return true;

@@ -104,6 +104,7 @@ absl::StatusOr<InodeId> ExportHostDirectory(const v1::Export& invited, const std
   APPENDFS_RETURN_IF_ERROR(ChangePolicy(tables, directory, [](v1::QuotaRecord& rules) {
     rules.set_exported(true);
     rules.set_host_directory(true);
+    rules.clear_host_has_left();
   }));
   return directory;
 }

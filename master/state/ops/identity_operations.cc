@@ -236,6 +236,7 @@ absl::Status ApplyJoin(const v1::JoinOp& request, Operation& operation) {
         const InodeId directory,
         ExportHostDirectory(invitation.export_(), identity.name(), operation));
     identity.mutable_export_()->set_directory(directory.value());
+    identity.set_retire_after_ms(invitation.retire_after_ms());
     if (invitation.uses_left() == 0)
       APPENDFS_RETURN_IF_ERROR(ReleaseExport(tables, invitation.export_()));
   }

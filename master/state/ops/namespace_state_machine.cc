@@ -76,6 +76,7 @@ absl::Status Dispatch(Operation& operation) {
       return ApplyReplaceAuthority(op.replace_authority(), operation);
     case v1::MetaOp::kNoteOutsider: return ApplyNoteOutsider(op.note_outsider(), operation);
     case v1::MetaOp::kReleaseExports: return ApplyReleaseExports(operation);
+    case v1::MetaOp::kRetireHosts: return ApplyRetireHosts(op.retire_hosts(), operation);
     case v1::MetaOp::kSetExpiry: return ApplySetExpiry(op.set_expiry(), operation);
     case v1::MetaOp::kExpire: return ApplyExpire(op.expire(), operation);
     case v1::MetaOp::kSetRotation: return ApplySetRotation(op.set_rotation(), operation);

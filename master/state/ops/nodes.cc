@@ -38,6 +38,8 @@ absl::Status CheckRequest(const v1::MakeNodeRequest& request) {
                                          " contains more than permission bits"));
   if (request.open() && request.type() != v1::REGULAR)
     return MakeError(v1::INVALID, StrCat("'", request.name(), "': only a regular file is opened"));
+  if (request.unnamed() && !request.open())
+    return MakeError(v1::INVALID, StrCat("'", request.name(), "': an unnamed file must be opened"));
   return absl::OkStatus();
 }
 
@@ -62,7 +64,7 @@ v1::InodeRecord MakeRecord(const v1::MakeNodeRequest& request, const v1::Attribu
   attributes.set_inode(inode.value());
   attributes.set_type(request.type());
   attributes.set_mode(request.mode());
-  attributes.set_nlink(1);
+  attributes.set_nlink(request.unnamed() ? 0 : 1);
   attributes.set_uid(request.uid());
   attributes.set_gid(request.gid());
   attributes.set_atime_ns(now_ns);
@@ -84,6 +86,7 @@ v1::InodeRecord MakeRecord(const v1::MakeNodeRequest& request, const v1::Attribu
     attributes.set_sealed_bytes(request.symlink_target().size());
   }
   if (request.unfinished()) record.set_unfinished_name(request.name());
+  record.set_unnamed(request.unnamed());
   return record;
 }
 
@@ -128,7 +131,10 @@ absl::Status ApplyMakeNode(const v1::MakeNodeRequest& request, Operation& operat
   v1::InodeRecord record = MakeRecord(request, directory.attributes(), inode, operation.now_ns());
   record.set_quota(quota);
   PutInode(tables, record);
-  APPENDFS_RETURN_IF_ERROR(AddName(operation, parent, request.name(), {inode, request.type()}));
+  if (request.unnamed())
+    tables.Put(Table::kOrphans, layout::IdKey(inode), "");
+  else
+    APPENDFS_RETURN_IF_ERROR(AddName(operation, parent, request.name(), {inode, request.type()}));
 
   v1::MakeNodeResponse& response = *operation.result.mutable_make_node();
   response.set_created(true);
@@ -146,7 +152,7 @@ absl::Status ApplyLink(const v1::LinkRequest& request, Operation& operation) {
   if (attributes.type() == v1::DIRECTORY)
     return MakeError(v1::NOT_PERMITTED,
                      StrCat("inode ", inode, ": a directory cannot have hard links"));
-  if (attributes.nlink() == 0)
+  if (attributes.nlink() == 0 && !record.unnamed())
     return MakeError(v1::NO_ENTRY, StrCat("inode ", inode, " has been removed"));
   if (attributes.nlink() >= kMaxLinks)
     return MakeError(v1::TOO_MANY_LINKS,
@@ -160,6 +166,13 @@ absl::Status ApplyLink(const v1::LinkRequest& request, Operation& operation) {
   APPENDFS_RETURN_IF_ERROR(CheckSameGuests(tables, record.quota(), QuotaBelow(directory)));
   APPENDFS_RETURN_IF_ERROR(CheckMayLink(tables, record.quota(), QuotaBelow(directory)));
 
+  if (record.unnamed()) {
+    // A rule that was set during the upload has not found the file.
+    APPENDFS_RETURN_IF_ERROR(ChargeByName(tables, record, QuotaBelow(directory)));
+    tables.Delete(Table::kOrphans, layout::IdKey(inode));
+    record.clear_unnamed();
+    record.clear_unfinished_name();
+  }
   record.set_directory(parent.value());
   attributes.set_nlink(attributes.nlink() + 1);
   attributes.set_ctime_ns(operation.now_ns());

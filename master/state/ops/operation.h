@@ -93,6 +93,9 @@ absl::Status ApplyNoteKeys(const v1::NoteKeysOp& request, Operation& operation);
 absl::Status ApplyReplaceAuthority(const v1::ReplaceAuthorityOp& request, Operation& operation);
 absl::Status ApplyNoteOutsider(const v1::NoteOutsiderOp& request, Operation& operation);
 
+// Hosts that have stopped (retirement_operations.cc).
+absl::Status ApplyRetireHosts(const v1::RetireHostsOp& request, Operation& operation);
+
 // Guests and their directories (export_operations.cc).
 absl::Status ApplyExportDirectory(const v1::ExportDirectoryOp& request, Operation& operation);
 absl::Status ApplyChangeExport(const v1::ChangeExportOp& request, Operation& operation);

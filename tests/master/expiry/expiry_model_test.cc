@@ -174,11 +174,85 @@ TEST_P(ExpiryModelTest, RemovesOnlyWhatIsDue_AndAllOfItInTheEnd) {
   EXPECT_GT(removed_, 0);
 }
 
+// One host floods its directory under a limit for each, and the others stay below that limit.
+class HostLimitModelTest : public ExpiryFixture, public testing::WithParamInterface<int> {
+ protected:
+  static constexpr uint64_t kEachBytes = 3000, kQuietBytes = 10;
+  struct Host {
+    uint64_t directory = 0, service = 0;
+    std::map<uint64_t, uint64_t> files;  // the sizes, by inode and so by age
+    uint64_t bytes() const {
+      uint64_t sum = 0;
+      for (const auto& [inode, size] : files) sum += size;
+      return sum;
+    }
+  };
+
+  HostLimitModelTest() : random_(static_cast<unsigned>(GetParam())) {
+    v1::MetaOp op;
+    op.mutable_set_expiry()->set_inode(top_);
+    op.mutable_set_expiry()->mutable_rule()->set_each_bytes(kEachBytes);
+    EXPECT_FALSE(Apply(op).has_error());
+    Join();
+  }
+
+  void Join() {
+    const uint64_t directory = Make(top_, StrCat("web", hosts_.size()), v1::DIRECTORY);
+    hosts_.push_back({directory, Make(directory, "shop", v1::DIRECTORY)});
+  }
+  void Log(Host& host, uint64_t bytes) {
+    const uint64_t parent = random_() % 2 == 0 ? host.directory : host.service;
+    host.files[Write(parent, StrCat(++names_), bytes)] = bytes;
+  }
+  void OnApplied(const v1::ExpireOp& op, const v1::ExpiredFiles& result) override {
+    for (const uint32_t index : result.removed())
+      for (Host& host : hosts_) {
+        const uint64_t inode = op.files(static_cast<int>(index)).inode();
+        if (!host.files.contains(inode)) continue;
+        EXPECT_GT(host.bytes(), kEachBytes) << "a host has lost a file below its limit";
+        EXPECT_EQ(inode, host.files.begin()->first) << "the host has an older file";
+        host.files.erase(inode);
+      }
+  }
+
+  std::mt19937 random_;
+  const uint64_t top_ = Make(kRoot, "hosts", v1::DIRECTORY);
+  std::vector<Host> hosts_;
+  int names_ = 0;
+};
+
+TEST_P(HostLimitModelTest, EachHostLosesOnlyItsOwnExcess) {
+  // This host cannot meet its limit, which must not hold up the removals of the others.
+  Retain(hosts_[0].directory);
+  Log(hosts_[0], 900);
+  for (int step = 0; step < 600 && !HasFailure(); ++step) {
+    clock_.now += std::chrono::milliseconds(1 + random_() % 4000);
+    const size_t number = random_() % hosts_.size();
+    if (const uint64_t choice = random_() % 100; choice < 50)
+      StepJob();
+    else if (choice < 96)
+      Log(hosts_[number], number % 2 == 0 ? 1 + random_() % 900 : kQuietBytes);
+    else if (choice < 99)
+      Join();
+    else
+      BecomeLeader();
+  }
+  for (int flood = 0; flood < 5; ++flood) Log(hosts_[0], 900);
+  RunAfter(std::chrono::hours(1));
+  RunAfter(std::chrono::hours(1));
+  for (size_t number = 1; number < hosts_.size(); ++number)
+    EXPECT_LE(hosts_[number].bytes(), kEachBytes) << "web" << number;
+  ASSERT_FALSE(report_.full.empty());
+  EXPECT_EQ(report_.full[0].inode, InodeId(hosts_[0].directory));
+  EXPECT_TRUE(report_.is_blocked);
+}
+
 int ExpirySeeds() {
   const char* seeds = std::getenv("APPENDFS_EXPIRY_SEEDS");
   return seeds ? static_cast<int>(std::strtol(seeds, nullptr, 10)) : 8;
 }
 INSTANTIATE_TEST_SUITE_P(Seeds, ExpiryModelTest, testing::Range(0, ExpirySeeds()));
+INSTANTIATE_TEST_SUITE_P(Seeds, HostLimitModelTest, testing::Range(0, ExpirySeeds()));
 
 }  // namespace
 }  // namespace appendfs
