@@ -132,6 +132,10 @@ struct NodeSpec {
   // Marks a temporary copy that will be renamed when it is complete. If it is removed before that,
   // it does not go to the trash.
   bool unfinished = false;
+  // With `unfinished` and `open`: no reader or rule sees the file until Client::Link gives it a
+  // name, and the cluster deletes it if it is closed before that. Masters of release 0.5.0 give it
+  // its name at once; its `nlink` then is 1.
+  bool unnamed = false;
 };
 
 struct FileSystemStatus {
@@ -493,6 +497,10 @@ class Client {
   // Reports the spool's state to the leader now, before a shutdown that the leader must learn of.
   // Returns UNREACHABLE if one attempt gets no acknowledgement, and OK without a spool.
   virtual absl::Status ReportSpool() { return absl::OkStatus(); }
+  // Lets the cluster delete a NodeSpec::unnamed file now, although another thread still has it
+  // open. It is for a process that is about to die, whose session would keep the file until it
+  // expires.
+  virtual void Abandon(InodeId) {}
 };
 
 // Follows a growing file record by record, as `tail -f` does. A record ends with `delimiter`; an

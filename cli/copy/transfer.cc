@@ -186,7 +186,7 @@ absl::StatusOr<Transferred> PutAt(Client& client, const LocalSource& source,
                             "use append to add to it"));
   if (!HasReason(existing.status(), v1::NO_ENTRY)) return WithPath(target, existing.status());
 
-  // Upload under a temporary name, which the client ID makes unique.
+  // Only masters of release 0.5.0 use the temporary name, which the client ID makes unique.
   static std::atomic<uint64_t> copies{0};
   const std::string partial = StrCat(entry.name.substr(0, kMaxNamePrefix), kUnfinishedCopy,
                                      client.id().value(), "-", getpid(), "-", ++copies);
@@ -196,33 +196,37 @@ absl::StatusOr<Transferred> PutAt(Client& client, const LocalSource& source,
                 .gid = getegid(),
                 .open = true,
                 .appends = true,
-                .unfinished = true};
+                .unfinished = true,
+                .unnamed = true};
   SignalCleanup cleanup;
   auto made = client.MakeNode(entry.parent, partial, spec);
   if (!made.ok()) return WithPath(target, made.status());
-  cleanup.OnCreated([&client, entry, partial]() -> absl::Status {
-    const absl::Status removed = client.Unlink(entry.parent, partial);
+  const InodeId inode = made->status.inode;
+  const bool has_name = made->status.nlink != 0;
+  const auto remove = [&client, entry, partial, inode, has_name]() -> absl::Status {
+    if (!has_name) client.Abandon(inode);
+    const absl::Status removed = has_name ? client.Unlink(entry.parent, partial) : absl::OkStatus();
     if (removed.ok() || HasReason(removed, v1::NO_ENTRY)) return absl::OkStatus();
     return MakeError(ReasonOf(removed), StrCat("the partial copy remains as ",
                                                PrintableName(Join(entry.parent_path, partial)),
                                                ": ", removed.message()));
-  });
+  };
+  cleanup.OnCreated(remove);
   absl::StatusOr<uint64_t> bytes = [&]() -> absl::StatusOr<uint64_t> {
-    APPENDFS_ASSIGN_OR_RETURN(auto file, client.OpenInode(made->status.inode, true));
+    APPENDFS_ASSIGN_OR_RETURN(auto file, client.OpenInode(inode, true));
     APPENDFS_ASSIGN_OR_RETURN(uint64_t sent, Upload(*file, source, progress));
     // Set the times after the last append, which would update mtime again.
-    if (metadata) APPENDFS_RETURN_IF_ERROR(SetMetadata(client, made->status.inode, *metadata));
-    APPENDFS_RETURN_IF_ERROR(
-        client.Rename(entry.parent, partial, entry.parent, entry.name, {.no_replace = true}));
+    if (metadata) APPENDFS_RETURN_IF_ERROR(SetMetadata(client, inode, *metadata));
+    APPENDFS_RETURN_IF_ERROR(has_name ? client.Rename(entry.parent, partial, entry.parent,
+                                                      entry.name, {.no_replace = true})
+                                      : client.Link(inode, entry.parent, entry.name).status());
     return sent;
   }();
   if (!bytes.ok()) {
-    const absl::Status removed = client.Unlink(entry.parent, partial);
-    if (removed.ok() || HasReason(removed, v1::NO_ENTRY)) return WithPath(target, bytes.status());
-    return WithPath(target,
-                    MakeError(ReasonOf(bytes.status()),
-                              StrCat(bytes.status().message(), "; the partial copy remains as ",
-                                     PrintableName(Join(entry.parent_path, partial)))));
+    const absl::Status removed = remove();
+    if (removed.ok()) return WithPath(target, bytes.status());
+    return WithPath(target, MakeError(ReasonOf(bytes.status()),
+                                      StrCat(bytes.status().message(), "; ", removed.message())));
   }
   return Transferred{std::move(target), *bytes};
 }
@@ -259,7 +263,9 @@ absl::StatusOr<Transferred> CatchUp(Client& client, const LocalSource& source, c
                            {.atime_ns = metadata->atime_ns, .mtime_ns = metadata->mtime_ns})
             .status();
     // An append-only guest may not backdate a file, which then has the time of this append.
-    if (!HasReason(dated, v1::NOT_PERMITTED)) APPENDFS_RETURN_IF_ERROR(WithPath(copy.path, dated));
+    if (HasReason(dated, v1::NOT_PERMITTED))
+      return Transferred{copy.path, *bytes, /*has_lost_date=*/true};
+    APPENDFS_RETURN_IF_ERROR(WithPath(copy.path, dated));
   }
   return Transferred{copy.path, *bytes};
 }

@@ -22,6 +22,7 @@ std::string BaseName(std::string_view path);
 struct Transferred {
   std::string path;  // path in the cluster
   uint64_t bytes = 0;
+  bool has_lost_date = false;  // CatchUp was not allowed to set the times
 };
 
 // Copies a local file to a new file in the cluster, or into a directory. The file appears under its

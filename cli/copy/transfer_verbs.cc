@@ -130,6 +130,11 @@ ExitCode PutAll(const Context& context, const CopyArguments& arguments) {
       context.Warn(StrCat(PrintableName(path),
                           ": was skipped, and is shorter than its source; --append adds the rest"));
     };
+  options.on_lost_date = [&context](const std::string& path) {
+    context.Warn(StrCat(PrintableName(path),
+                        ": counts as written now for searches and expiry, because this host may "
+                        "not set the date of an existing file; an operator can"));
+  };
   CopyPool pool(context, **client, "put", target, bytes, pool_options);
   for (size_t i = 0; i < sources.size(); ++i) {
     absl::StatusOr<ParentEntry> entry;

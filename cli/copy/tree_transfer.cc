@@ -156,7 +156,11 @@ absl::StatusOr<Transferred> PutFile(Client& client, const LocalPath& from,
   const absl::StatusOr<FileStatus> copy = client.Lookup(destination.parent, destination.name);
   if (!copy.ok()) return copy.status();
   const Resolved target{Join(destination.parent_path, destination.name), *copy};
-  if (options.appends) return CatchUp(client, source, target, progress, metadata);
+  if (options.appends) {
+    done = CatchUp(client, source, target, progress, metadata);
+    if (done.ok() && done->has_lost_date && options.on_lost_date) options.on_lost_date(target.path);
+    return done;
+  }
   if (copy->type == v1::REGULAR && copy->size < source.size() && options.on_shorter_copy)
     options.on_shorter_copy(target.path);
   return done;

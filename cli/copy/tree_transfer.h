@@ -25,6 +25,7 @@ struct TreeCopy {
   // Called, on any thread, for an existing file that is not completed, and is shorter than its
   // source.
   std::function<void(const std::string& path)> on_shorter_copy;
+  std::function<void(const std::string& path)> on_lost_date;  // see Transferred::has_lost_date
 };
 
 // Copies `tree`, listed at `local`, to `destination` in the cluster. The top may be a file. If

@@ -299,6 +299,7 @@ absl::StatusOr<Client::Made> ClientImpl::MakeNode(InodeId parent, std::string_vi
   request.set_open(spec.open);
   request.set_appends(spec.appends && components_->append_predictor().Appends());
   request.set_unfinished(spec.unfinished);
+  request.set_unnamed(spec.unnamed);
   const uint64_t begun = spec.open ? files_.BeginRegistering() : 0;
   const MetaCache::Version version = components_->CacheVersion();
   absl::StatusOr<v1::MakeNodeResponse> response = session_.Mutate(std::move(request), Deadline());
@@ -324,6 +325,13 @@ absl::StatusOr<Client::Made> ClientImpl::MakeNode(InodeId parent, std::string_vi
   if (meta_cache_ && response->created())
     meta_cache_->OnCreated(version, parent, name, response->entry(), response->after());
   return Made{statuses_.AsKnown(response->entry()), response->created()};
+}
+
+void ClientImpl::Abandon(InodeId inode) {
+  v1::ReleaseRequest request;
+  request.set_client_id(session_.id().value());
+  request.add_inodes(inode.value());
+  master_.Call(request, components_->clock().Monotonic() + std::chrono::seconds(2)).IgnoreError();
 }
 
 absl::StatusOr<std::string> ClientImpl::ReadLink(InodeId inode) {

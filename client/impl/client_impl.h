@@ -113,6 +113,7 @@ class ClientImpl final : public Client,
   AppendsGivenUp GiveUpAppends(const absl::Status& why) override;
   absl::StatusOr<BacklogDropped> DropBacklog(const BacklogToDrop& request) override;
   absl::Status ReportSpool() override;
+  void Abandon(InodeId inode) override;
 
  private:
   // Fails if records that were spooled for `path` may belong to a file that has another name by
