@@ -121,9 +121,10 @@ struct StoredEnd {
 // The records of one log that this client has queued or spooled.
 struct PendingBytes {
   uint64_t bytes = 0;
-  uint64_t in_doubt = 0;   // those among them that may be in the file already
-  StoredEnd follows;       // an end that includes none of them
-  bool is_timely = false;  // none is late, and no quota is about to stop them
+  uint64_t in_doubt = 0;    // those among them that may be in the file already
+  StoredEnd follows;        // an end that includes none of them
+  bool is_timely = false;   // none is late, and no quota is about to stop them
+  bool is_blocked = false;  // a quota or a full cluster has stopped them, perhaps for good
 };
 
 }  // namespace appendfs

@@ -28,9 +28,9 @@ class FileLocks {
  public:
   virtual ~FileLocks() = default;
 
-  // Without `wait`, Lock calls `done` within the client's timeout. With `wait`, it waits without a
-  // timeout, until the lock is granted or the caller's Interruption fires. In that case `done`
-  // receives INTERRUPTED, and no new lock is held.
+  // Lock waits for the cluster only for the client's timeout. With `wait`, it waits for another
+  // holder without a limit, until the lock is granted or the caller's Interruption fires. In that
+  // case `done` receives INTERRUPTED, and no new lock is held.
   using Done = absl::AnyInvocable<void(absl::StatusOr<LockOutcome>) &&>;
   virtual void Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser> user, Done done) = 0;
   // Releases the lock, once the appends that are queued for the file have completed. If they take

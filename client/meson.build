@@ -71,7 +71,6 @@ client_meta_sources = files(
   'meta/file_status.cc',
   'meta/invalidation_watcher.cc',
   'meta/length_prefetcher.cc',
-  'meta/kept_flocks.cc',
   'meta/master_locks.cc',
   'meta/meta_cache.cc',
   'meta/path.cc')
@@ -97,6 +96,7 @@ client_offline_sources = files(
   'offline/path_journal.cc',
   'offline/path_mover.cc',
   'offline/path_resolver.cc',
+  'offline/root_move.cc',
   'offline/pending_paths.cc',
   'offline/reconciler.cc')
 

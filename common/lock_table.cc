@@ -88,6 +88,26 @@ void LockTable::EndClient(ClientId client) {
   }
 }
 
+void LockTable::Move(InodeId from, InodeId to) {
+  for (const bool whole_file : {false, true}) {
+    auto old = files_.extract({from, whole_file});
+    if (old.empty()) continue;
+    for (Waiter& waiter : old.mapped().waiters)
+      waiter.lock.inode = waiting_.at(waiter.call).inode = to;
+    FileLockState& file = files_[{to, whole_file}];
+    file.holders.merge(old.mapped().holders);
+    file.waiters.splice(file.waiters.end(), old.mapped().waiters);
+  }
+}
+
+std::vector<LockRanges::Range> LockTable::RangesOf(ClientId client, const FileLock& lock) const {
+  const auto file = files_.find(KeyOf(lock));
+  if (file == files_.end()) return {};
+  const auto held = file->second.holders.find({client, lock.owner});
+  if (held == file->second.holders.end()) return {};
+  return held->second.ranges.All();
+}
+
 bool LockTable::HasLapsed(ClientId client, const FileLock& lock) const {
   const auto found = lapsed_.find({KeyOf(lock), {client, lock.owner}});
   return found != lapsed_.end() && found->second.Has(lock.span, lock.mode);

@@ -21,8 +21,8 @@ struct LockCall {
 };
 
 // Tracks the holders of file locks and their waiters, with the semantics of flock(2) and fcntl(2)
-// across all mounts of a cluster. Lock owners are scoped to their client. A pure state machine: not
-// thread-safe, and never calls out.
+// for all mounts of a cluster, or for one. Lock owners are scoped to their client. A pure state
+// machine: not thread-safe, and never calls out.
 class LockTable {
  public:
   enum class Answer {
@@ -45,6 +45,9 @@ class LockTable {
   bool HasLapsed(ClientId client, const FileLock& lock) const;
   void ForgetLapsed(ClientId client);
 
+  // Gives the locks and the waiters of one file to another, which has turned out to be the same.
+  void Move(InodeId from, InodeId to);
+
   // Returns the waiting requests that were granted since the last call, in the order of granting.
   std::vector<LockCall> TakeGranted() { return std::exchange(granted_, {}); }
 
@@ -55,6 +58,8 @@ class LockTable {
   };
   std::optional<Holder> FindConflict(ClientId client, const FileLock& lock) const;
   bool Has(ClientId client, const FileLock& lock) const;
+  // Returns what the owner of `lock` holds of that kind on the file.
+  std::vector<LockRanges::Range> RangesOf(ClientId client, const FileLock& lock) const;
   bool Waits(const LockCall& call) const { return waiting_.contains(call); }
   bool HasAny(ClientId client, InodeId inode) const;
   // Returns the files on which the client has an exclusive lock.

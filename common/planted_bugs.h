@@ -18,7 +18,6 @@
   X(kGrantUnfenced, 0, "grant a lost lock without fencing its holder") \
   X(kTailAfterLockLost, 0, "give a tail to the former holder of a lock") \
   X(kRetakePassedLock, 0, "give a lapsed lock back after another client has held it") \
-  X(kKeepUnconfirmed, 0, "keep a released lock although the master is silent") \
   X(kUnlockUndelivered, 0, "release a lock before its appends have completed") \
   X(kReviveDeleted, 0, "let a late create revive a deleted chunk") \
   X(kOldConfirm, 0, "confirm a length with a stale round") \

@@ -21,6 +21,7 @@ fuse_files_sources = files(
   'files/kernel_leases.cc',
   'files/kernel_names.cc',
   'files/local_changes.cc',
+  'files/local_locks.cc',
   'files/lookup_pins.cc',
   'files/open_logs.cc',
   'files/page_cache_read.cc',

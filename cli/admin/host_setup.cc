@@ -111,14 +111,14 @@ absl::StatusOr<std::optional<FstabLine>> FindAppendfsLine(const Fstab& fstab,
 
 // Appends instead of replacing the file, which keeps its owner, mode and security label.
 absl::Status AddLoggerLine(const Fstab& fstab, const std::string& masters,
-                           const std::string& mount_point) {
+                           const std::string& mount_point, const std::string& options) {
   const auto escape = [](const std::string& field) {
     return absl::StrReplaceAll(field,
                                {{" ", "\\040"}, {"\t", "\\011"}, {"\n", "\\012"}, {"\\", "\\134"}});
   };
   const std::string line =
       StrCat(fstab.text.empty() || fstab.text.ends_with('\n') ? "" : "\n", escape(masters), "  ",
-             escape(mount_point), "  appendfs  ", kFstabOptions, "  0  0\n");
+             escape(mount_point), "  appendfs  ", options, "  0  0\n");
   absl::Status written = WriteAndSync(fstab.file, line, kFstab);
   // Half a line, without _netdev, could stop the next boot.
   if (!written.ok() && ftruncate(fstab.file.get(), static_cast<off_t>(fstab.text.size())) != 0)
@@ -171,9 +171,9 @@ absl::Status CheckKeptLine(const FstabLine& line, const std::string& masters,
                           " ", problem, ": correct it before the next boot"));
 }
 
-// Returns the options of kFstabOptions that the line does not name. The mount may wait for several
+// Returns the options of `wanted` that the line does not name. The mount may wait for several
 // paths, of which one must be the spool.
-std::string MissingOptions(const FstabLine& line) {
+std::string MissingOptions(const FstabLine& line, const std::string& wanted) {
   const auto split = [](const std::string& options) {
     std::multimap<std::string, std::string> values;
     for (const absl::string_view option : absl::StrSplit(options, ','))
@@ -183,7 +183,7 @@ std::string MissingOptions(const FstabLine& line) {
   };
   const auto present = split(line.options);
   std::vector<std::string> missing;
-  for (auto [name, value] : split(kFstabOptions)) {
+  for (auto [name, value] : split(wanted)) {
     const bool is_wait = name == "x-systemd.requires-mounts-for";
     if (const auto spool = present.find("spool"); is_wait && spool != present.end())
       value = spool->second;
@@ -278,11 +278,13 @@ absl::Status ProtectMountPoint(const std::string& mount_point) {
 
 absl::StatusOr<InstalledMount> InstallLoggerMount(const std::string& cluster_uuid,
                                                   const std::string& masters,
-                                                  const std::string& mount_point) {
+                                                  const std::string& mount_point,
+                                                  bool has_own_directory) {
+  const std::string options = StrCat(kFstabOptions, has_own_directory ? ",local_lock" : "");
   APPENDFS_ASSIGN_OR_RETURN(const Fstab fstab, OpenFstab());
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<FstabLine> kept,
                             FindAppendfsLine(fstab, mount_point));
-  if (!kept) APPENDFS_RETURN_IF_ERROR(AddLoggerLine(fstab, masters, mount_point));
+  if (!kept) APPENDFS_RETURN_IF_ERROR(AddLoggerLine(fstab, masters, mount_point, options));
   if (IsSystemdRunning()) APPENDFS_RETURN_IF_ERROR(RunProgram({"systemctl", "daemon-reload"}));
   APPENDFS_ASSIGN_OR_RETURN(const bool was_mounted, HasAppendfsMount(mount_point));
   if (!was_mounted && !MountFromFstab(mount_point).ok())
@@ -294,7 +296,7 @@ absl::StatusOr<InstalledMount> InstallLoggerMount(const std::string& cluster_uui
   return InstalledMount{
       StrCat(mount_point, was_mounted ? " was already mounted; " : " is mounted; ",
              kept ? "kept its line in " : "added it to ", kFstab),
-      kept ? MissingOptions(*kept) : ""};
+      kept ? MissingOptions(*kept, options) : ""};
 }
 
 }  // namespace appendfs::cli

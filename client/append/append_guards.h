@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstdint>
 #include <map>
+#include <utility>
 #include <vector>
 
 #include "absl/synchronization/mutex.h"
@@ -18,16 +19,18 @@ namespace appendfs {
 class AppendGuards {
  public:
   struct Guard {
-    ClientId session;       // the lock's session; unset if the file has no guard
-    uint64_t number = 0;    // distinguishes successive guards of one session
-    bool in_doubt = false;  // a record under this guard has ended in doubt
+    ClientId session;        // the lock's session; unset if the file has no guard
+    uint64_t number = 0;     // distinguishes successive guards of one session
+    bool in_doubt = false;   // a record under this guard has ended in doubt
+    bool is_waived = false;  // see SetWaived
   };
 
   // With `records`, the guards are kept there, and start as an earlier process has left them.
   explicit AppendGuards(SharedRecords* records = nullptr) : records_(records) {
     if (records == nullptr) return;
     for (const SharedRecords::Record& saved : records->List(RecordKind::kAppendGuard))
-      guards_[InodeId(saved.key.id)] = {ClientId(saved.number(0)), ++last_number_, true};
+      guards_[InodeId(saved.key.id)] = {ClientId(saved.number(0)), ++last_number_, true,
+                                        saved.number(1) != 0};
     count_ = guards_.size();
   }
 
@@ -51,17 +54,26 @@ class AppendGuards {
     absl::MutexLock lock(&mutex_);
     if (!guards_.try_emplace(inode, Guard{session, ++last_number_}).second) return;
     count_ = guards_.size();
-    if (records_ != nullptr)
-      records_->Put({RecordKind::kAppendGuard, inode.value()}, {session.value()});
+    Save(inode, {session});
   }
   // Gives the file's guard, if it has one, to the session that has taken its lock again.
   void Renew(InodeId inode, ClientId session) {
     absl::MutexLock lock(&mutex_);
     const auto found = guards_.find(inode);
     if (found == guards_.end()) return;
-    found->second = {session, ++last_number_, found->second.in_doubt};
-    if (records_ != nullptr)
-      records_->Put({RecordKind::kAppendGuard, inode.value()}, {session.value()});
+    found->second.session = session;
+    found->second.number = ++last_number_;
+    Save(inode, found->second);
+  }
+  // Records, for the next process, whether the file's undelivered records include one that was
+  // written without the lock. The appender then ignores the guard: such a record must never be
+  // refused, and a writer that ignores the lock leaves no order that a refusal could protect.
+  void SetWaived(InodeId inode, bool is_waived) {
+    if (count_.load() == 0) return;
+    absl::MutexLock lock(&mutex_);
+    const auto found = guards_.find(inode);
+    if (found != guards_.end() && std::exchange(found->second.is_waived, is_waived) != is_waived)
+      Save(inode, found->second);
   }
 
   void Remove(InodeId inode) {
@@ -77,6 +89,12 @@ class AppendGuards {
   }
 
  private:
+  void Save(InodeId inode, const Guard& guard) {
+    if (records_ != nullptr)
+      records_->Put({RecordKind::kAppendGuard, inode.value()},
+                    {guard.session.value(), uint64_t{guard.is_waived}});
+  }
+
   SharedRecords* const records_;
   std::atomic<size_t> count_ = 0;
   mutable absl::Mutex mutex_;

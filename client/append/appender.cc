@@ -202,7 +202,10 @@ void Appender::Append(std::string_view record, std::optional<FileOffset> expecte
     Duration now = shared_.clock.Monotonic();
     UseTail();  // the constructor may have taken a tail from the chunk list
     // While nothing is pending, a size that readers have found includes no pending byte either.
-    if (core_.queued_bytes() == 0 && spooled_bytes_ == 0 && !known_.empty())
+    const bool is_idle = core_.queued_bytes() == 0 && spooled_bytes_ == 0;
+    has_unlocked_ = context.is_unlocked || (has_unlocked_ && !is_idle);
+    if (shared_.guards != nullptr) shared_.guards->SetWaived(inode_, has_unlocked_);
+    if (is_idle && !known_.empty())
       if (const std::shared_ptr<KnownSize> known = known_.rbegin()->second.lock())
         stored_ = std::max(stored_, {known_.rbegin()->first, known->get()});
     if (is_rotated_ || !space.ok()) {
@@ -459,6 +462,7 @@ PendingBytes Appender::FindPendingBytes() {
   PendingBytes pending = core_.FindPendingBytes(spooled_bytes_);
   pending.follows = stored_;
   pending.is_timely = IsPunctual() && !is_near_quota_;
+  pending.is_blocked = spooled_bytes_ > 0 && IsOutOfSpace(core_.retry_cause());
   return pending;
 }
 
@@ -555,7 +559,14 @@ absl::Status Appender::TakeFailure() {
   return std::exchange(failure_, absl::OkStatus());
 }
 
+void Appender::InheritGuard() {
+  if (shared_.guards == nullptr) return;
+  const AppendGuards::Guard guard = shared_.guards->Find(inode_);
+  has_unlocked_ = !guard.session || guard.is_waived;
+}
+
 void Appender::Restore() {
+  InheritGuard();
   {
     absl::MutexLock lock(&mutex_);
     // The last daemon's warning is gone, so no write may return early before a tail tells the
@@ -570,6 +581,7 @@ void Appender::Restore() {
 }
 
 void Appender::BeginSpooled(Sequence newest, uint64_t bytes) {
+  InheritGuard();
   absl::MutexLock lock(&mutex_);
   OnReleased(newest);
   core_.spill_policy().OnSpooled(newest);

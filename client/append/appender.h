@@ -136,6 +136,7 @@ class Appender final : public AppendSink,
     if (bytes == 0) return;
     {
       absl::MutexLock lock(&mutex_);
+      has_unlocked_ = true;
       if (core_.has_queued()) GiveToSpool();  // older records need lower sequences
       const Sequence base =
           PLANTED(kMoveKeepsSequences) ? Sequence() : shared_.sequences.Reserve(batches);
@@ -268,8 +269,11 @@ class Appender final : public AppendSink,
   void OnTailResponse(ClientId requested_as, const AppendGuards::Guard& guard,
                       const absl::StatusOr<v1::Chunk>& answer);
   AppendGuards::Guard CurrentGuard() const {
-    return shared_.guards == nullptr ? AppendGuards::Guard() : shared_.guards->Find(inode_);
+    return shared_.guards == nullptr || has_unlocked_ ? AppendGuards::Guard()
+                                                      : shared_.guards->Find(inode_);
   }
+  // Sets `has_unlocked_` for the records that an earlier process has left.
+  void InheritGuard();
   void RecordIfSealed(const absl::Status& answer) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Returns the known size of the last tail's file, or null if that file is not open.
   std::shared_ptr<KnownSize> KnownSizeOfTail() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -294,6 +298,7 @@ class Appender final : public AppendSink,
   // A late callback can destroy an appender after its client.
   const std::shared_ptr<std::atomic<uint64_t>> admitted_bytes_ = shared_.admitted_bytes;
   std::atomic<uint64_t> unused_admission_ = 0;
+  std::atomic<bool> has_unlocked_ = false;  // see AppendGuards::SetWaived
   std::atomic<bool> has_admitted_ = false;  // a mount may hold the bytes back until their line ends
   QueueBudget::Held held_bytes_{0};  // includes the batches that the spool has only in memory
 

@@ -110,10 +110,7 @@ absl::StatusOr<std::unique_ptr<ClientComponents>> ClientComponents::Connect(
     master->Reconnect();
     session = open();
   }
-  // A restored cluster has a new CA. It has not revoked this host, which spools until it has
-  // joined.
-  const bool is_outage =
-      IsTransient(session.status()) || DetailOf(session.status()) == v1::Error::UNTRUSTED_SERVER;
+  const bool is_outage = IsTransient(session.status()) || NeedsNewJoin(session.status());
   if (may_defer && is_outage) {
     LOG(WARNING) << "starting without the cluster, and connecting in the background: "
                  << session.status().message();
@@ -183,7 +180,6 @@ ClientComponents::ClientComponents(ClientOptions options, std::unique_ptr<Execut
       std::move(lock_client), *session_, clock_, *timers_, options_.timeout,
       MasterLocks::Appends{guards_, std::bind_front(&ClientComponents::AfterDelivery, this)},
       journal_ == nullptr ? nullptr : &journal_->locks);
-  if (meta_cache_) locks_->KeepFlocks();
   links_ = std::make_unique<IoThreads>("links", /*threads=*/1, identity_->credentials());
   const uint64_t origin = ProcessIdentifier(*session_);
   prober_ = std::make_unique<LinkProber>(*links_, *timers_, clock_);

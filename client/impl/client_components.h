@@ -66,6 +66,7 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
   MasterClient& master() { return *master_; }
   RestartJournal* journal() const override { return journal_; }  // may be null
   Session& session() override { return *session_; }
+  const ClientIdentity& identity() const { return *identity_; }
   MetaCache* meta_cache() { return meta_cache_.get(); }
   ChunkClient& chunks() { return *chunks_; }
   StatusResolver& statuses() { return *statuses_; }

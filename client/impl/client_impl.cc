@@ -322,7 +322,7 @@ absl::StatusOr<Client::Made> ClientImpl::MakeNode(InodeId parent, std::string_vi
   components_->ForgetIfGone(parent, response.status());
   AfterFailure(response.status());
   if (!response.ok()) return response.status();
-  if (meta_cache_ && response->created())
+  if (meta_cache_ && response->created() && response->entry().attributes().nlink() != 0)
     meta_cache_->OnCreated(version, parent, name, response->entry(), response->after());
   return Made{statuses_.AsKnown(response->entry()), response->created()};
 }
@@ -658,6 +658,11 @@ SpoolReport ClientImpl::Spool() const {
   report.perhaps_twice = spool->perhaps_twice();
   report.trouble = DiagnoseSpool(contents, components_->appender_registry().Blocked(),
                                  spool->verifier().last_error());
+  std::string refusal(components_->identity().JoinAdvice());
+  if (refusal.empty()) refusal = std::string(spool->session().refusal().message());
+  report.offline |= !refusal.empty();
+  if (!refusal.empty() && report.trouble.find(refusal) == std::string::npos)
+    report.trouble = StrCat(refusal, report.trouble.empty() ? "" : "; ", report.trouble);
   return report;
 }
 

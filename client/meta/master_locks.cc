@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "client/meta/kept_flocks.h"
 #include "client/rpc/master_client.h"
 #include "common/file_lock_proto.h"
 #include "common/interruption.h"
@@ -18,8 +17,6 @@ namespace {
 constexpr Duration kWaitAttemptTimeout = std::chrono::seconds(20);
 constexpr Duration kWithdrawTimeout = std::chrono::seconds(2);
 constexpr Duration kRetryDelay = std::chrono::milliseconds(50);
-// How long a flock may be kept, from its request on. Its session outlasts that even in a partition.
-constexpr Duration kKeepTime = std::chrono::seconds(1);
 // How long the caller of an unlock waits for the file's appends. A healthy cluster is faster.
 constexpr Duration kMaxDeliveryWait = std::chrono::milliseconds(300);
 
@@ -34,7 +31,6 @@ MasterLocks::MasterLocks(std::unique_ptr<LockClient> master, Session& session, c
       appends_(std::move(appends)),
       journal_(journal),
       origin_{session.id()},
-      kept_(std::make_unique<KeptFlocks>(*this)),
       master_(std::move(master)) {}
 
 MasterLocks::~MasterLocks() = default;
@@ -65,7 +61,7 @@ void MasterLocks::Restore() {
     call->has_in_doubt = true;  // the earlier process may have removed such a guard already
     BeginUnlock(call);
   }
-  kept_->Restore();
+  for (const FileLock& kept : journal_->EndKeptFlocks()) Unlock(kept, nullptr);
 }
 
 void MasterLocks::Save(const Key& key) const {
@@ -97,28 +93,12 @@ MasterLocks::CallPtr MasterLocks::NewCall(const FileLock& lock, v1::SetLockReque
 }
 
 void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser> user, Done done) {
-  const bool is_held = lock.whole_file && HasAny(lock);
-  const std::optional<uint64_t> kept_owner = is_held ? kept_->EndKeepingFor(lock) : std::nullopt;
-  FileLock known = lock;  // as the master knows it
-  known.owner = kept_owner.value_or(lock.owner);
   // The master releases a shared flock before it grants the exclusive one (LockTable).
-  const bool is_upgrade = is_held && lock.mode == LockMode::kExclusive && !Has(known);
-  if (is_upgrade && kept_owner) {
-    Unlock(lock, [](const absl::StatusOr<LockOutcome>&) {});
-  } else if (is_upgrade) {
+  if (lock.whole_file && lock.mode == LockMode::kExclusive && HasAny(lock) && !Has(lock))
     Forget(lock);
-  } else if (kept_owner) {
-    done = [this, inode = lock.inode, done = std::move(done)](auto outcome) mutable {
-      kept_->ServeWaiters(inode);
-      std::move(done)(std::move(outcome));
-    };
-  }
-  const CallPtr call =
-      NewCall(is_upgrade ? lock : known,
-              wait ? v1::SetLockRequest::LOCK_OR_WAIT : v1::SetLockRequest::LOCK, std::move(done));
+  const CallPtr call = NewCall(
+      lock, wait ? v1::SetLockRequest::LOCK_OR_WAIT : v1::SetLockRequest::LOCK, std::move(done));
   call->user = std::move(user);
-  // A conversion must reach the master, because the local waiters may wait for its old lock.
-  call->may_use_kept = keeps_flocks_ && lock.whole_file && (!is_held || (is_upgrade && kept_owner));
   call->request = RequestJournal::Current();
   // The master may have granted or queued the earlier process's call. Only the same number finds
   // that call again.
@@ -127,6 +107,8 @@ void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser
   if (call->is_inherited) {
     absl::MutexLock call_lock(&call->mutex);
     call->sent = true;  // so that an interruption withdraws it
+  } else {
+    AssignNumber(*call);
   }
   // A downgrade lets readers in, which must see what was written under the exclusive lock.
   if (lock.mode == LockMode::kShared && HasAny(lock) && appends_.guards.Find(lock.inode).session) {
@@ -141,10 +123,6 @@ void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser
 }
 
 void MasterLocks::Unlock(const FileLock& lock, Done done) {
-  if (!lock.whole_file || !kept_->Unlock(lock, done)) UnlockAtMaster(lock, std::move(done));
-}
-
-void MasterLocks::UnlockAtMaster(const FileLock& lock, Done done) {
   const CallPtr call = NewCall(lock, v1::SetLockRequest::UNLOCK, std::move(done));
   AssignNumber(*call);
   if (journal_ != nullptr) journal_->BeginUnlock(call->number, lock);
@@ -159,7 +137,7 @@ void MasterLocks::BeginUnlock(const CallPtr& call) {
     ++unlocks.unanswered;
     ++unlocks.unsent;
   }
-  if (!Holds(call->lock) || PLANTED(kUnlockUndelivered)) return SendUnlock(call);
+  if (!HasAny(call->lock) || PLANTED(kUnlockUndelivered)) return SendUnlock(call);
   call->awaits_delivery = true;
   appends_.after_delivery(call->lock.inode, [this, call] { SendUnlock(call); });
   if (!call->awaits_delivery) return;
@@ -212,7 +190,6 @@ void MasterLocks::DrainLost() {
     inodes.swap(newly_lost_);
   }
   for (const InodeId inode : inodes) Drain(inode);
-  kept_->ServeAllWaiters();
 }
 
 void MasterLocks::Drain(InodeId inode) {
@@ -245,11 +222,6 @@ void MasterLocks::OnGuardRefused(InodeId inode) {
 
 bool MasterLocks::HasAny(const FileLock& lock) const {
   if (held_count_.load(std::memory_order_relaxed) == 0) return false;
-  const std::optional<bool> is_holder = lock.whole_file ? kept_->IsHeldBy(lock) : std::nullopt;
-  return is_holder ? *is_holder : Holds(lock);
-}
-
-bool MasterLocks::Holds(const FileLock& lock) const {
   absl::MutexLock locked(&mutex_);
   return held_.contains(KeyOf(lock));
 }
@@ -271,11 +243,6 @@ bool MasterLocks::MaySend(const CallPtr& call) {
 }
 
 void MasterLocks::Attempt(const CallPtr& call) {
-  // The master remembers the numbers that it has seen as intervals, so local grants take none.
-  if (call->number == 0) {
-    if (call->may_use_kept && kept_->ServeLocally(call)) return;
-    AssignNumber(*call);
-  }
   if (IsRetaking() && (call->action == v1::SetLockRequest::UNLOCK || !IsOver(*call)))
     return OnAnswer(
         call, CurrentOrigin(),
@@ -294,19 +261,31 @@ void MasterLocks::Attempt(const CallPtr& call) {
   request.set_number(call->number);
   request.set_action(call->action);
   request.set_has_in_doubt(call->has_in_doubt);
-  request.set_wants_to_keep(call->wants_to_keep);
   *request.mutable_lock() = ToProto(call->lock);
   const Duration timeout = call->action == v1::SetLockRequest::LOCK_OR_WAIT
                                ? kWaitAttemptTimeout
                                : MasterClient::kAttempt;
   Duration until = clock_.Monotonic() + timeout;
-  if (call->action == v1::SetLockRequest::LOCK) until = std::min(until, call->deadline);
+  if (call->action != v1::SetLockRequest::UNLOCK) until = std::min(until, call->deadline.load());
   master_->Send(request, until,
-                [this, call, origin, keep_until = clock_.Monotonic() + kKeepTime](
-                    const absl::StatusOr<v1::SetLockResponse>& answer) {
-                  call->keep_until = answer.ok() && answer->may_keep() ? keep_until : Duration();
+                [this, call, origin](const absl::StatusOr<v1::SetLockResponse>& answer) {
+                  if (call->action == v1::SetLockRequest::LOCK_OR_WAIT &&
+                      HasReason(answer.status(), v1::TIMED_OUT))
+                    ExtendForHolder(*call);
                   OnAnswer(call, origin, answer);
                 });
+}
+
+void MasterLocks::ExtendForHolder(Call& call) const {
+  {
+    // A lock that its program has released is only waiting for the chunkservers.
+    absl::MutexLock locked(&mutex_);
+    for (auto at = unlocks_.lower_bound({call.lock.inode});
+         at != unlocks_.end() && at->first.inode == call.lock.inode; ++at)
+      if (at->second.unsent > 0) return;
+  }
+  const Duration served_until = std::min(clock_.Monotonic(), session_.unanswered_since());
+  call.deadline = std::max(call.deadline.load(), served_until + timeout_);
 }
 
 void MasterLocks::OnAnswer(const CallPtr& call, RequestOrigin origin,
@@ -321,8 +300,7 @@ void MasterLocks::OnAnswer(const CallPtr& call, RequestOrigin origin,
     }
     // Withdraw the request. The master may have granted the lock or may still do so, and it would
     // never be unlocked.
-    if (call->action == v1::SetLockRequest::LOCK && clock_.Monotonic() >= call->deadline)
-      return Interrupt(call, answer.status());
+    if (clock_.Monotonic() >= call->deadline.load()) return Interrupt(call, answer.status());
     return ScheduleRetry(call);
   }
   switch (answer->outcome()) {
@@ -343,7 +321,7 @@ void MasterLocks::OnUnlockAnswer(const CallPtr& call, RequestOrigin origin,
   // An expired session has lost its locks, so the unlock has succeeded.
   if (expired || answer.ok()) {
     Answer(call, LockOutcome::kGranted);
-  } else if (answered || clock_.Monotonic() >= call->deadline) {
+  } else if (answered || clock_.Monotonic() >= call->deadline.load()) {
     Answer(call, answer);
   }
   for (const CallPtr& lock : TakeBehind(call->lock, answered))

@@ -40,9 +40,6 @@ class MasterLocks final : public FileLocks {
   // Takes over the locks, unfinished unlocks and guards of an earlier process. Call it before any
   // other method, once the appenders have that process's records.
   void Restore();
-  // Makes the client keep an uncontended exclusive flock for a moment after its release, and grant
-  // it to its other owners without a request (KeptFlocks). Call it before the first lock.
-  void KeepFlocks() { keeps_flocks_ = true; }
   // Stops all callbacks from the master. Afterwards `timers` may be destroyed, and then this
   // object.
   void Stop() { master_->Stop(); }
@@ -61,7 +58,6 @@ class MasterLocks final : public FileLocks {
   void OnGuardRefused(InodeId inode);
 
  private:
-  class KeptFlocks;
   struct Key {
     InodeId inode;
     bool whole_file = false;
@@ -84,10 +80,8 @@ class MasterLocks final : public FileLocks {
     std::atomic<bool> is_inherited = false;
     std::atomic<bool> awaits_delivery = false;  // a downgrade waits for the file's appends
     bool has_in_doubt = false;                  // see v1::SetLockRequest
-    Duration deadline{};                        // ignored for calls that wait for the lock
-    bool may_use_kept = false;           // KeptFlocks may take it, as long as it has no number
-    bool wants_to_keep = false;          // see v1::SetLockRequest
-    std::atomic<Duration> keep_until{};  // zero unless the master lets the client keep the lock
+    // When the call fails for lack of the cluster. Waiting for a holder moves it.
+    std::atomic<Duration> deadline{};
     std::shared_ptr<LockUser> user;
     absl::Mutex mutex;
     Done done ABSL_GUARDED_BY(mutex);  // null once the call has completed
@@ -115,7 +109,6 @@ class MasterLocks final : public FileLocks {
   static Key KeyOf(const FileLock& lock) { return {lock.inode, lock.whole_file, lock.owner}; }
   CallPtr NewCall(const FileLock& lock, v1::SetLockRequest::Action action, Done done);
   void AssignNumber(Call& call);
-  void UnlockAtMaster(const FileLock& lock, Done done);
   void BeginUnlock(const CallPtr& call);
   void SendUnlock(const CallPtr& call);
   // Returns true if the call has completed or was interrupted.
@@ -142,6 +135,8 @@ class MasterLocks final : public FileLocks {
   RequestOrigin CurrentOrigin() const;
   void OnAnswer(const CallPtr& call, RequestOrigin origin,
                 const absl::StatusOr<v1::SetLockResponse>& answer);
+  // Moves the deadline of a waiting call, whose attempt has timed out, as far as a holder explains.
+  void ExtendForHolder(Call& call) const;
   void OnUnlockAnswer(const CallPtr& call, RequestOrigin origin, const absl::Status& answer);
   // Removes and returns the lock requests queued behind this unlock. While the unlock keeps
   // failing, they get its errors.
@@ -159,8 +154,6 @@ class MasterLocks final : public FileLocks {
   // if the session or master has changed, so that the lock must be requested again.
   bool Grant(const CallPtr& call, RequestOrigin origin);
   bool Has(const FileLock& lock) const;
-  // Like HasAny, as the master sees it.
-  bool Holds(const FileLock& lock) const;
   void Forget(const FileLock& lock);
   // Takes the call's callback. Returns null if the call has already completed.
   static Done TakeDone(Call& call);
@@ -172,7 +165,6 @@ class MasterLocks final : public FileLocks {
   const Duration timeout_;
   const Appends appends_;
   LockJournal* const journal_;  // null unless another process may take over
-  bool keeps_flocks_ = false;
   std::atomic<uint64_t> last_number_{0};
   std::atomic<size_t> held_count_{0};
 
@@ -186,7 +178,6 @@ class MasterLocks final : public FileLocks {
   std::map<InodeId, std::set<std::shared_ptr<LockUser>>> lost_ ABSL_GUARDED_BY(mutex_);
   std::vector<InodeId> newly_lost_ ABSL_GUARDED_BY(mutex_);  // for the next DrainLost
 
-  const std::unique_ptr<KeptFlocks> kept_;
   const std::unique_ptr<LockClient> master_;
 };
 

@@ -45,6 +45,10 @@ absl::StatusOr<std::vector<PendingPath>> LoadPending(const SpoolSideFiles& disk)
 // Replaces the remembered root of the mount with the cluster's, if the cluster responds.
 absl::Status RefreshRoot(Client& client, const std::string& base,
                          std::optional<offline_format::Names>& names) {
+  // The Reconciler takes a host's names along to its new directory.
+  if (names && base == "/" && names->root.inode != client.root() &&
+      !names->facts.root_path.empty() && !client.root_path().empty())
+    return absl::OkStatus();
   const absl::StatusOr<FileStatus> root = client.Resolve(base);
   if (root.ok() && root->type == v1::DIRECTORY) {
     if (!names || names->root.inode != root->inode) names = {.base = base};

@@ -78,6 +78,13 @@ KnownNames::KnownNames(std::string base, KnownNode root, size_t max_used, size_t
       seen_(max_seen),
       rotated_(max_seen) {}
 
+void KnownNames::Reset(KnownNode root, const std::vector<KnownName>& used) {
+  root_ = std::move(root);
+  for (NameTable* const table : {&used_, &seen_, &rotated_}) table->Clear();
+  for (const KnownName& entry : used) used_.Put(entry);
+  ++version_;
+}
+
 void KnownNames::OnChanged(const KnownName& used) {
   ++version_;
   if (listener_) listener_(version_, used);

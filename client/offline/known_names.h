@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/container/flat_hash_map.h"
 #include "client/offline/offline_types.h"
@@ -28,6 +29,9 @@ class NameTable {
   void Put(KnownName entry);
   // Returns true if the name was present.
   bool Erase(InodeId parent, std::string_view name);
+  void Clear() {
+    while (!entries_.empty()) Erase(entries_.begin());
+  }
   const std::list<KnownName>& entries() const { return entries_; }  // least recently used first
 
  private:
@@ -62,6 +66,8 @@ class KnownNames {
 
   // Inserts a saved entry. Call it in the order of used().
   void Restore(KnownName entry) { used_.Put(std::move(entry)); }
+  // Forgets everything, and starts again with another root. The listener is not called.
+  void Reset(KnownNode root, const std::vector<KnownName>& used);
   // Sets a function that gets each change of a used name, with the version that includes it. An
   // entry without an inode stands for a removal.
   using Listener = std::function<void(uint64_t version, const KnownName&)>;

@@ -175,7 +175,8 @@ absl::StatusOr<FileStatus> OfflineClient::StatLog(InodeId log) {
 PendingBytes OfflineClient::FindPendingBytes(InodeId node, InodeId log) {
   // A move between the two counts may leave its records out, but must never count them twice.
   if (IsProvisional(node))
-    if (const std::optional<uint64_t> unmoved = local_->UnmovedBytes(node)) return {*unmoved};
+    if (const std::optional<uint64_t> unmoved = local_->UnmovedBytes(node))
+      return {.bytes = *unmoved, .is_blocked = reconciler_->is_blocked()};
   const std::shared_ptr<Appender> appender =
       components_.appender_registry().Find(IsProvisional(log) ? LogOf(log) : log);
   PendingBytes pending = appender == nullptr ? PendingBytes() : appender->FindPendingBytes();
@@ -446,9 +447,9 @@ std::vector<AppendQueueReport> OfflineClient::AppendQueues() const {
 SpoolReport OfflineClient::Spool() const {
   SpoolReport report = cluster_->Spool();
   report.offline |= outage_.is_offline();
-  const std::string trouble =
-      outage_.is_offline() ? "offline: the master is not responding (see `appendfs admin status`)"
-                           : reconciler_->trouble();
+  std::string trouble = reconciler_->trouble();
+  if (outage_.is_offline() && !outage_.is_held() && components_.identity().JoinAdvice().empty())
+    trouble = "offline: the master is not responding (see `appendfs admin status`)";
   if (!trouble.empty()) report.trouble += StrCat(report.trouble.empty() ? "" : "; ", trouble);
   return report;
 }

@@ -27,9 +27,7 @@ class OfflineLocks final : public FileLocks {
   OfflineLocks(FileLocks& cluster, OfflineNamespace& local) : cluster_(cluster), local_(local) {}
 
   void Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser> user, Done done) override {
-    absl::StatusOr<InodeId> inode = local_.AwaitRealInode(lock.inode);
-    while (wait && HasReason(inode.status(), v1::TIMED_OUT))
-      inode = local_.AwaitRealInode(lock.inode);
+    const absl::StatusOr<InodeId> inode = local_.AwaitRealInode(lock.inode);
     if (!inode.ok()) return std::move(done)(inode.status());
     cluster_.Lock(WithInode(lock, *inode), wait, std::move(user), std::move(done));
   }
@@ -94,7 +92,7 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
   ClientId id() const override { return cluster_->id(); }
   std::string cluster_uuid() const override { return cluster_->cluster_uuid(); }
   const ClientOptions& options() const override { return cluster_->options(); }
-  InodeId root() const override { return cluster_->root(); }
+  InodeId root() const override { return root_ ? root_ : cluster_->root(); }
   bool is_read_only() const override { return cluster_->is_read_only(); }
   std::string root_path() const override { return cluster_->root_path(); }
   bool has_owner() const override { return cluster_->has_owner(); }
@@ -189,6 +187,7 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
   FileSystemStatus last_space_ ABSL_GUARDED_BY(mutex_);  // all zero until a master has reported it
 
   std::unique_ptr<Reconciler> reconciler_;
+  const InodeId root_ = local_->KnownRoot();  // it stays the root's node if the root moves
 };
 
 }  // namespace appendfs

@@ -364,6 +364,11 @@ bool OfflineNamespace::HasPath(InodeId node) {
   return PathOf(node).has_value();
 }
 
+InodeId OfflineNamespace::KnownRoot() {
+  absl::MutexLock lock(&mutex_);
+  return names_.base() == "/" ? names_.root().inode : InodeId();
+}
+
 std::optional<FileStatus> OfflineNamespace::StatBase(std::string_view path) {
   absl::MutexLock lock(&mutex_);
   return path == names_.base() ? std::optional(ToDoubtfulStatus(names_.root())) : std::nullopt;
@@ -498,7 +503,6 @@ std::optional<absl::StatusOr<FileStatus>> OfflineNamespace::ChangePending(
 }
 
 absl::StatusOr<InodeId> OfflineNamespace::RealInode(InodeId node) {
-  if (!IsProvisional(node)) return node;
   absl::MutexLock lock(&mutex_);
   if (const std::optional<InodeId> inode = pending_.RealInode(node)) return *inode;
   return MakeError(v1::NO_ENTRY, StrCat("inode=", node, " has no file in the cluster"));
@@ -613,6 +617,25 @@ void OfflineNamespace::OnRefused(InodeId number) {
   files_.erase(number);
   missing_.OnResolved(number, InodeId());
   pending_.OnRefused(number);
+}
+
+void OfflineNamespace::OnRootMoved(const RootMove& move, bool is_mounted) {
+  {
+    absl::MutexLock lock(&mutex_);
+    names_.Reset(move.root, move.names);
+    for (const auto& [old, inode] : move.directories) {
+      pending_.OnMoved(old, inode);
+      const InodeId node = aliases_.NodeOf(old);
+      aliases_.Erase(node);
+      if (is_mounted) aliases_.Add(node, inode);
+    }
+  }
+  SaveNames(/*with_sizes=*/true).IgnoreError();  // the Reconciler tries again, and reports it
+  if (std::optional<PathJournal::Root> first = journal_.LoadRoot()) {
+    first->names.facts = components_.session().facts();
+    first->names.root = move.root;
+    journal_.SaveRoot(*first);
+  }
 }
 
 void OfflineNamespace::Trim() {

@@ -25,6 +25,7 @@
 #include "client/offline/offline_format.h"
 #include "client/offline/path_journal.h"
 #include "client/offline/pending_paths.h"
+#include "client/offline/root_move.h"
 #include "client/spool/spool_side_files.h"
 #include "common/util/lru_map.h"
 
@@ -91,6 +92,8 @@ class OfflineNamespace {
   std::optional<FileStatus> StatKnown(InodeId node);
   std::optional<FileStatus> StatKnownLog(InodeId log);
   bool HasPath(InodeId node);
+  // Returns the remembered inode of the client's root, or no id if a subdirectory is mounted.
+  InodeId KnownRoot();
   // Returns the status of the mount's root if `path` is its path.
   std::optional<FileStatus> StatBase(std::string_view path);
 
@@ -127,6 +130,9 @@ class OfflineNamespace {
   std::vector<std::shared_ptr<OfflineFile>> PendingFiles();
   void OnResolved(InodeId number, InodeId inode);
   void OnRefused(InodeId number);
+  // Continues in a new root. If `is_mounted`, the directories keep the numbers that the kernel
+  // knows.
+  void OnRootMoved(const RootMove& move, bool is_mounted);
   // Drops the resolved entries that no program uses any more.
   void Trim();
   // Drops them all, at the end of the mount.

@@ -27,7 +27,12 @@ Duration OutageDetector::OutageAge() const {
 void OutageDetector::OnMasterResponded() {
   OnGuess();
   absl::MutexLock lock(&mutex_);
-  offline_since_.reset();
+  if (!is_held_) offline_since_.reset();
+}
+
+void OutageDetector::Hold() {
+  is_held_ = true;
+  BeginOutage();
 }
 
 absl::Status OutageDetector::AwaitOnline(Duration timeout) {
@@ -61,6 +66,7 @@ bool OutageDetector::IsAnswered(absl::FunctionRef<absl::Status()> request) {
   }
   // A caller that has given up gets that error.
   if (const absl::Status why = InterruptionStatus(); !why.ok() && why != SignalError()) return true;
+  if (is_held_) return status.ok();
   return !IsTransient(status) && !HasReason(status, v1::INTERRUPTED) &&
          !HasReason(status, v1::IN_DOUBT) && !HasReason(status, v1::SESSION_EXPIRED);
 }

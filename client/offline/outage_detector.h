@@ -28,6 +28,11 @@ class OutageDetector {
   // Returns for how long the master has not responded, or zero.
   Duration OutageAge() const;
   void OnMasterResponded();
+  // Between these two calls there is an outage even if the master responds, and its errors count as
+  // no answer.
+  void Hold();
+  void Release() { is_held_ = false; }
+  bool is_held() const { return is_held_; }
   // Waits until there is no outage. Errors: TIMED_OUT, INTERRUPTED.
   absl::Status AwaitOnline(Duration timeout);
 
@@ -71,6 +76,7 @@ class OutageDetector {
   const Clock& clock_;
   const Duration limit_;
   std::atomic<Duration> guesses_until_{Duration::min()};
+  std::atomic<bool> is_held_ = false;
   mutable absl::Mutex mutex_;
   std::optional<Duration> offline_since_ ABSL_GUARDED_BY(mutex_);
   std::list<RunningRequest> running_ ABSL_GUARDED_BY(mutex_);  // ordered by deadline

@@ -7,6 +7,8 @@
 #include <optional>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
+#include "client/append_errors.h"
 #include "client/spool/run_in_parallel.h"
 #include "common/escape.h"
 #include "common/interruption.h"
@@ -33,6 +35,8 @@ std::string PathMover::ResolveAll() {
   std::string trouble;
   std::vector<InodeId> numbers =
       cluster_.is_offline() ? std::vector<InodeId>() : local_.PendingNumbers();
+  bool is_blocked = false;
+  const absl::Cleanup publish = [&] { is_blocked_ = is_blocked; };
   if (numbers.empty()) return trouble;
   spool_.SetResolving(true);
   while (!cluster_.is_offline() && InterruptionStatus().ok()) {
@@ -46,6 +50,7 @@ std::string PathMover::ResolveAll() {
       else if (trouble.empty())
         trouble =
             StrCat("not draining for ", entry.path.ToString(), ": ", FromAbsl(status.message()));
+      is_blocked |= IsOutOfSpace(status);
       if (IsTransient(status)) numbers.clear();  // each of the others would take a timeout too
     }
   }

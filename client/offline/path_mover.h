@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <string>
 #include <vector>
@@ -42,6 +43,8 @@ class PathMover {
   // Tries each pending path once, unless the thread is interrupted. Returns why some cannot be
   // resolved now, or an empty string.
   std::string ResolveAll();
+  // Returns true if a quota or a full cluster has stopped a path in the last call. Thread-safe.
+  bool is_blocked() const { return is_blocked_; }
 
  private:
   struct Move {
@@ -63,6 +66,7 @@ class PathMover {
   Cluster& cluster_;
   OfflineNamespace& local_;
   Spool& spool_;
+  std::atomic<bool> is_blocked_ = false;
 };
 
 }  // namespace appendfs

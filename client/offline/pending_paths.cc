@@ -121,10 +121,21 @@ std::vector<InodeId> PendingPaths::PendingNumbers() const {
   return numbers;
 }
 
+void PendingPaths::OnMoved(InodeId old, InodeId inode) {
+  for (auto& [earlier, now] : moved_)
+    if (now == old) now = inode;
+  moved_.erase(inode);
+  moved_[old] = inode;
+}
+
 std::optional<InodeId> PendingPaths::RealInode(InodeId node) const {
-  if (!IsProvisional(node)) return node;
-  const PendingPath* const entry = Find(node);
-  return entry != nullptr && entry->resolved ? std::optional(entry->resolved) : std::nullopt;
+  if (IsProvisional(node)) {
+    const PendingPath* const entry = Find(node);
+    if (entry == nullptr || !entry->resolved) return std::nullopt;
+    node = entry->resolved;
+  }
+  const auto moved = moved_.find(node);
+  return moved == moved_.end() ? node : moved->second;
 }
 
 }  // namespace appendfs

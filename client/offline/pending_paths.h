@@ -35,6 +35,8 @@ class PendingPaths {
   void SetAttributes(InodeId node, uint32_t mode, uint32_t uid, uint32_t gid);
   void OnResolved(InodeId number, InodeId inode);
   void OnRefused(InodeId number);
+  // Makes a real directory of the host's former root stand for its counterpart in the new one.
+  void OnMoved(InodeId old, InodeId inode);
   // Drops the resolved entries that are not `in_use`. Does nothing while any path is pending,
   // because its steps may name them.
   void Trim(absl::FunctionRef<bool(const PendingPath&)> in_use);
@@ -76,6 +78,7 @@ class PendingPaths {
   // The numbers of the pending entries, by path and by node.
   std::set<std::pair<std::string, InodeId>> by_path_;
   std::set<std::pair<InodeId, InodeId>> by_node_;
+  std::map<InodeId, InodeId> moved_;
   std::set<InodeId> changed_;
   uint64_t version_ = 0;
 };

@@ -2,15 +2,19 @@
 
 #include <glog/logging.h>
 
+#include <functional>
 #include <utility>
 
+#include "client/offline/root_move.h"
 #include "client/spool/run_in_parallel.h"
+#include "common/escape.h"
+#include "common/str_cat.h"
 
 namespace appendfs {
 namespace {
 
 constexpr Duration kResolveInterval = std::chrono::milliseconds(200);
-constexpr Duration kResolveRetryInterval = std::chrono::seconds(1);
+constexpr Duration kIdleResolveInterval = std::chrono::seconds(1);
 constexpr Duration kSaveInterval = std::chrono::seconds(1);
 constexpr int kMaxVerifiedPerRound = 200;
 constexpr Duration kRefreshInterval = std::chrono::seconds(5);
@@ -30,11 +34,17 @@ Reconciler::Reconciler(Client& cluster, ClientComponents& components, OfflineNam
   components_.spool()->spool().KeepReserve();
   // The names of release 0.3.0 have no log ids, which the nodes that it has left need.
   if (local_.journal().is_successor()) to_refresh_ = local_.NamesToRefresh(kMaxInheritedRefreshes);
+  // A successor must not wait for the cluster, and neither must a mount that starts in an outage.
+  if (!outage_.is_offline() && !local_.journal().is_successor())
+    FollowRoot(/*is_mounted=*/false).IgnoreError();
+  if (const InodeId root = local_.KnownRoot(); root && root != cluster_.root()) outage_.Hold();
+  components_.session().SetRootFollower(std::bind_front(&Reconciler::MayFollowRoot, this));
   ResolveLater(*resolving_);
   SaveLater(*saving_);
 }
 
 Reconciler::~Reconciler() {
+  components_.session().SetRootFollower(nullptr);
   stop_.Fire(MakeError(v1::INTERRUPTED, "the client was closed"));
   resolving_.reset();
   saving_.reset();
@@ -50,16 +60,48 @@ std::string Reconciler::trouble() const {
   return trouble_;
 }
 
+// The records of logs that are open in the old root go to refused/, so a mere join with another
+// token must not move a running mount. A retired host's name may have gone to another host.
+bool Reconciler::MayFollowRoot(const std::string& root_path) {
+  const bool follows = local_.KnownRoot() && !root_path.empty() &&
+                       (root_path == cluster_.root_path() || components_.identity().was_retired());
+  if (follows) outage_.Hold();
+  return follows;
+}
+
+absl::Status Reconciler::FollowRoot(bool is_mounted) {
+  const InodeId old_root = local_.KnownRoot();
+  if (!old_root || old_root == cluster_.root()) return absl::OkStatus();
+  std::vector<KnownName> used;
+  local_.UpdateNames(
+      [&](KnownNames& names) { used.assign(names.used().begin(), names.used().end()); });
+  APPENDFS_ASSIGN_OR_RETURN(const RootMove move,
+                            RebuildDirectories(cluster_, guest_owner(), old_root, used));
+  LOG(WARNING) << "this host has a new directory, " << EscapeControls(cluster_.root_path())
+               << ": restart the services that have kept a log of the old one open";
+  local_.OnRootMoved(move, is_mounted);
+  components_.spool()->session().SetRoot(move.root.inode);
+  components_.spool()->OnExpired();
+  outage_.Release();
+  return absl::OkStatus();
+}
+
 // These take the executor as an argument, because the last run may overlap the reset of its member.
 void Reconciler::ResolveLater(Executor& thread) {
-  thread.PostAfter(trouble().empty() ? kResolveInterval : kResolveRetryInterval, [this, &thread] {
+  const bool has_work = outage_.HasGuessedLately() || local_.has_pending() || !to_refresh_.empty();
+  const bool is_busy = has_work && trouble().empty();
+  thread.PostAfter(is_busy ? kResolveInterval : kIdleResolveInterval, [this, &thread] {
     const InterruptionScope interruption(&stop_);
+    const absl::Status moved = FollowRoot(/*is_mounted=*/true);
     // StatFs is never answered from a cache, and retries until a master responds.
-    if (outage_.is_offline() && !IsTransient(cluster_.StatFs().status()) && !stop_.fired()) {
+    if (moved.ok() && outage_.is_offline() && !IsTransient(cluster_.StatFs().status()) &&
+        !stop_.fired()) {
       LOG(INFO) << "the master is responding again";
       outage_.OnMasterResponded();
     }
     std::string trouble = mover_.ResolveAll();
+    if (!moved.ok() && !IsTransient(moved))
+      trouble = StrCat("cannot prepare this host's new directory: ", moved.message());
     {
       absl::MutexLock lock(&mutex_);
       trouble_ = std::move(trouble);

@@ -26,6 +26,7 @@ class Reconciler final : PathMover::Cluster {
 
   // Returns why pending paths cannot be resolved now, or an empty string.
   std::string trouble() const;
+  bool is_blocked() const { return mover_.is_blocked(); }
 
  private:
   // Implementation of PathMover::Cluster.
@@ -44,6 +45,9 @@ class Reconciler final : PathMover::Cluster {
   void OnGuess() override { outage_.OnGuess(); }
   void RunAll(size_t count, absl::FunctionRef<void(size_t)> task) override;
 
+  bool MayFollowRoot(const std::string& root_path);
+  // Moves the remembered names to the session's root, if that is another one.
+  absl::Status FollowRoot(bool is_mounted);
   void ResolveLater(Executor& thread);
   void SaveLater(Executor& thread);
   void VerifyMissingNames();

@@ -1,6 +1,15 @@
 #include "client/restart/lock_journal.h"
 
 namespace appendfs {
+namespace {
+
+RecordKind KindOfHeld(LockJournal::Scope scope, bool is_flock) {
+  if (scope == LockJournal::Scope::kLocal)
+    return is_flock ? RecordKind::kLocalFlock : RecordKind::kLocalRecordLock;
+  return is_flock ? RecordKind::kHeldFlock : RecordKind::kHeldRecordLock;
+}
+
+}  // namespace
 
 std::shared_ptr<LockUser> LockJournal::UserOf(uint64_t handle) {
   absl::MutexLock lock(&mutex_);
@@ -32,10 +41,9 @@ void LockJournal::OnLost(const Users& users) {
   for (const uint64_t handle : HandlesOf(users)) records_.Put({RecordKind::kLostLocks, handle}, {});
 }
 
-void LockJournal::Save(const Held& held) {
-  const SharedRecords::Key key{
-      held.owner.whole_file ? RecordKind::kHeldFlock : RecordKind::kHeldRecordLock,
-      held.owner.inode.value(), held.owner.owner};
+void LockJournal::Save(const Held& held, Scope scope) {
+  const SharedRecords::Key key{KindOfHeld(scope, held.owner.whole_file), held.owner.inode.value(),
+                               held.owner.owner};
   if (held.ranges.empty()) return records_.Erase(key);
   std::vector<uint64_t> numbers = {held.client.value(), static_cast<uint64_t>(held.owner.pid),
                                    held.ranges.size()};
@@ -46,13 +54,13 @@ void LockJournal::Save(const Held& held) {
   records_.Put(key, numbers);
 }
 
-std::vector<LockJournal::Held> LockJournal::LoadHeld() {
+std::vector<LockJournal::Held> LockJournal::LoadHeld(Scope scope) {
   std::vector<Held> all;
-  for (const RecordKind kind : {RecordKind::kHeldFlock, RecordKind::kHeldRecordLock}) {
-    for (const SharedRecords::Record& record : records_.List(kind)) {
+  for (const bool is_flock : {true, false}) {
+    for (const SharedRecords::Record& record : records_.List(KindOfHeld(scope, is_flock))) {
       Held& held = all.emplace_back();
       held.owner = {.inode = InodeId(record.key.id),
-                    .whole_file = kind == RecordKind::kHeldFlock,
+                    .whole_file = is_flock,
                     .owner = record.key.part,
                     .pid = static_cast<int32_t>(record.number(1))};
       held.client = ClientId(record.number(0));
@@ -67,18 +75,24 @@ std::vector<LockJournal::Held> LockJournal::LoadHeld() {
   return all;
 }
 
-void LockJournal::SaveKept(const KeptFlock& kept) {
-  records_.RaiseVersion(SharedRecords::kVersionWithKeptFlocks);
-  records_.Put({RecordKind::kKeptFlock, kept.inode.value()},
-               {kept.owner, uint64_t{kept.holder.has_value()}, kept.holder.value_or(0)});
-}
-
-std::vector<LockJournal::KeptFlock> LockJournal::LoadKept() const {
-  std::vector<KeptFlock> all;
-  for (const SharedRecords::Record& record : records_.List(RecordKind::kKeptFlock))
-    all.push_back({InodeId(record.key.id), record.number(0),
-                   record.number(1) != 0 ? std::optional(record.number(2)) : std::nullopt});
-  return all;
+std::vector<FileLock> LockJournal::EndKeptFlocks() {
+  std::vector<FileLock> released;
+  for (const SharedRecords::Record& kept : records_.List(RecordKind::kKeptFlock)) {
+    records_.Erase(kept.key);
+    const uint64_t owner = kept.number(0), holder = kept.number(2);
+    if (kept.number(1) == 0) {
+      released.push_back({.inode = InodeId(kept.key.id), .whole_file = true, .owner = owner});
+      continue;
+    }
+    // The first owner's handle may still be open, so the two exchange their ids.
+    for (SharedRecords::Record& handle : records_.List(RecordKind::kLockOwners)) {
+      for (size_t at = 0; at + 1 < handle.numbers.size(); at += 2)
+        if (uint64_t& id = handle.numbers[at + 1]; handle.numbers[at] != 0)
+          id = id == holder ? owner : id == owner ? holder : id;
+      records_.Put(handle.key, handle.numbers);
+    }
+  }
+  return released;
 }
 
 uint64_t LockJournal::FindCall(uint64_t request) const {

@@ -39,19 +39,16 @@ class LockJournal {
     std::vector<LockRanges::Range> ranges;
     Users users;
   };
+  // The locks that the master has granted are kept apart from those of the option `local_lock`.
+  enum class Scope { kCluster, kLocal };
   // Stores the locks, or erases them if there are no ranges.
-  void Save(const Held& held);
-  std::vector<Held> LoadHeld();
+  void Save(const Held& held, Scope scope = Scope::kCluster);
+  std::vector<Held> LoadHeld(Scope scope = Scope::kCluster);
 
-  // A flock that the master knows under `owner`, although that one has released it.
-  struct KeptFlock {
-    InodeId inode;
-    uint64_t owner = 0;
-    std::optional<uint64_t> holder;  // the owner that has it now
-  };
-  void SaveKept(const KeptFlock& kept);
-  void EraseKept(InodeId inode) { records_.Erase({RecordKind::kKeptFlock, inode.value()}); }
-  std::vector<KeptFlock> LoadKept() const;
+  // Release 0.5.0 keeps a flock after its release, and passes it among its programs under the first
+  // owner's id. Gives that id to the handle that holds the lock, and returns the locks that none
+  // holds. Call it before the handles are restored.
+  std::vector<FileLock> EndKeptFlocks();
 
   // Returns the number that an earlier process used for the lock call of this request, or 0.
   uint64_t FindCall(uint64_t request) const;

@@ -47,7 +47,7 @@ enum class RecordKind : uint64_t {
   kPathOutcome = 26,    // (provisional inode): the real inode, or 0 if the path was refused
   kOfflineCreate = 27,  // (request): the provisional inode that it has created. This is a note.
 
-  kAppendGuard = 28,  // (inode): the session whose lock covers the file's queued records
+  kAppendGuard = 28,  // (inode): the session whose lock covers the file's records, is waived
   // Only with the option `offline`.
   kMissingName = 29,  // (directory, hash of the name): ; a name that was guessed to be missing
   kKnownSize = 30,    // (inode): the last reported size of a file that the host remembers
@@ -69,7 +69,12 @@ enum class RecordKind : uint64_t {
   // Only with the option `offline`.
   kNameChange = 38,  // (process, version): see PathJournal::SaveNameChange
 
+  // Only release 0.5.0 writes this one.
   kKeptFlock = 39,  // (inode): the owner that the master knows, has a holder, the holder
+
+  // Only with the option `local_lock`, which older releases refuse.
+  kLocalFlock = 40,  // like kHeldFlock
+  kLocalRecordLock = 41,
 };
 
 enum class Counter : uint64_t { kProcesses = 1, kMutations = 2, kLockCalls = 3 };

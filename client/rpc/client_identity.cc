@@ -176,7 +176,21 @@ Executor& ClientIdentity::Worker() {
   return *worker_;
 }
 
+std::string_view ClientIdentity::JoinAdvice() const {
+  switch (refusal_.load()) {
+    case v1::Error::RETIRED:
+      return "this host was retired, and must join again: run `appendfs join` with the hosts' "
+             "token";
+    case v1::Error::UNTRUSTED_SERVER:
+      return "the master's certificate is not trusted: if the cluster was restored, this host must "
+             "join again with `appendfs join`";
+    default: return "";
+  }
+}
+
 void ClientIdentity::OnRefused(const absl::Status& why) {
+  if (NeedsNewJoin(why)) refusal_ = DetailOf(why);
+  if (DetailOf(why) == v1::Error::RETIRED) was_retired_ = true;
   {
     absl::MutexLock lock(&mutex_);
     if (!renewed_) return;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -69,6 +70,11 @@ class ClientIdentity {
   void OnMasters(const std::vector<std::string>& masters);
   // Called when a master denies this client access.
   void OnRefused(const absl::Status& why);
+  // Called when a master has accepted a request of a session.
+  void OnAccepted() { refusal_ = v1::Error::DETAIL_UNSPECIFIED; }
+  // Returns what a host has to do while NeedsNewJoin applies to it, and otherwise an empty string.
+  std::string_view JoinAdvice() const;
+  bool was_retired() const { return was_retired_; }  // at any time since this client's start
   // Adds to the error's message which identity was used, because that may be the cause.
   absl::Status WithIdentity(const absl::Status& failure) const;
 
@@ -96,6 +102,8 @@ class ClientIdentity {
   const std::shared_ptr<Credentials> credentials_ = std::make_shared<Credentials>();
   const std::shared_ptr<KnownCluster> cluster_ = std::make_shared<KnownCluster>();
   KeyRenewal renewal_;
+  std::atomic<v1::Error::Detail> refusal_ = v1::Error::DETAIL_UNSPECIFIED;
+  std::atomic<bool> was_retired_ = false;
 
   absl::Mutex mutex_;
   // Called after the identity has changed; null before Start and after Stop.

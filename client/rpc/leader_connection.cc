@@ -316,7 +316,7 @@ bool LeaderConnection::IsFromForeignServer(const MasterCallLink& link,
   // No master has greeted, so this is another protocol, such as HTTP, and not an invalid request.
   if (HasReason(error, v1::INVALID)) return link.incarnation() == 0;
   if (!HasReason(error, v1::ACCESS_DENIED)) return HasReason(error, v1::WRONG_CLUSTER);
-  if (DetailOf(error) == v1::Error::UNTRUSTED_SERVER) return true;
+  if (NeedsNewJoin(error)) return true;
   const std::string own = cluster_->uuid(), theirs = ToProto(error).cluster_uuid();
   return !own.empty() && !theirs.empty() && own != theirs;
 }

@@ -46,10 +46,6 @@ class GrpcLockClient final : public LockClient {
             Done<v1::SetLockResponse> done) override {
     Start(&Stub::async::Set, request, deadline, std::move(done));
   }
-  void Send(const v1::KeepLockRequest& request, Duration deadline,
-            Done<v1::KeepLockResponse> done) override {
-    Start(&Stub::async::Keep, request, deadline, std::move(done));
-  }
   void Send(const v1::WithdrawLockRequest& request, Duration deadline,
             Done<v1::WithdrawLockResponse> done) override {
     Start(&Stub::async::Withdraw, request, deadline, std::move(done));

@@ -32,8 +32,6 @@ class LockClient {
 
   virtual void Send(const v1::SetLockRequest& request, Duration deadline,
                     Done<v1::SetLockResponse> done) = 0;
-  virtual void Send(const v1::KeepLockRequest& request, Duration deadline,
-                    Done<v1::KeepLockResponse> done) = 0;
   virtual void Send(const v1::WithdrawLockRequest& request, Duration deadline,
                     Done<v1::WithdrawLockResponse> done) = 0;
   virtual void Send(const v1::TestLockRequest& request, Duration deadline,

@@ -149,6 +149,7 @@ class LinkMasterClient final : public MasterClient {
       return identity_->OnRefused(answer.status());
     if (IsMasterUnavailable(answer.status())) return identity_->PollFile();
     const auto update = [&](const auto& response) {
+      identity_->OnAccepted();
       if (response.has_security() || !response.join().empty())
         identity_->OnAnswer(response.security(), response.join(), link.is_authenticated());
       if (link.is_authenticated())

@@ -101,7 +101,10 @@ absl::Status Session::OpenNew(Duration deadline) {
   request.set_keeps_removed(options_.keep_removed);
   APPENDFS_ASSIGN_OR_RETURN(v1::OpenSessionResponse response, master_.Call(request, deadline));
   APPENDFS_RETURN_IF_ERROR(CheckProtocol(response.version(), "the master"));
-  if (absl::Status same = CheckSameRoot(response, cluster_uuid_.empty() ? InodeId() : root_);
+  if (absl::MutexLock lock(&follower_mutex_);
+      may_follow_ && RootOf(response) != root() && may_follow_(response.root_path()))
+    root_ = RootOf(response);
+  if (absl::Status same = CheckSameRoot(response, cluster_uuid_.empty() ? InodeId() : root());
       !same.ok()) {
     v1::CloseSessionRequest close;
     close.set_client_id(response.client_id());
@@ -199,6 +202,7 @@ void Session::Run(Listener& listener) {
       expired = expired_;
       due_ = false;
     }
+    unanswered_since_ = std::min(unanswered_since_.load(), clock_.Monotonic());
     if (expired)
       Renew();
     else
@@ -227,6 +231,7 @@ void Session::KeepAlive() {
   if (request.incarnation() != known) response = Reclaim(request);
   if (HasReason(response.status(), v1::SESSION_EXPIRED)) OnExpired(ClientId(request.client_id()));
   if (!response.ok()) return;
+  unanswered_since_ = Duration::max();
   listener_->OnRemovedLogs(response->removed(), began);
   if (const auto& removed = response->removed_rotated(); !removed.empty())
     listener_->OnRemovedRotated(std::vector<InodeId>(removed.begin(), removed.end()));
@@ -292,6 +297,7 @@ void Session::Renew() {
   ClientId old = id();
   absl::Status opened = OpenNew(clock_.Monotonic() + MasterClient::kAttempt);
   if (!opened.ok()) return OnOpenFailed(opened);
+  unanswered_since_ = Duration::max();
   if (old)
     LOG(WARNING) << "the session client=" << old << " has expired; client=" << id()
                  << " replaces it";

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -70,6 +71,12 @@ class Session {
   uint64_t chunk_bytes() const { return chunk_bytes_; }
   // Returns the inode that the client sees as "/". For a guest, this is its root directory.
   InodeId root() const { return root_; }
+  // If a new identity has another root, the session is refused unless `may_follow` returns true for
+  // that root's path. It runs on the session's thread, before root() changes. It may be null.
+  void SetRootFollower(std::function<bool(const std::string& root_path)> may_follow) {
+    absl::MutexLock lock(&follower_mutex_);
+    may_follow_ = std::move(may_follow);
+  }
   // Returns true for a guest with read-only rights.
   bool is_read_only() const {
     absl::MutexLock lock(&mutex_);
@@ -96,8 +103,11 @@ class Session {
     return saved_;
   }
   ClusterFacts facts() const {
-    return {cluster_uuid_, chunk_bytes_, root_, is_read_only(), guest_owner(), root_path()};
+    return {cluster_uuid_, chunk_bytes_, root(), is_read_only(), guest_owner(), root_path()};
   }
+  // Returns when the first of the keep-alives was sent that no master has answered since, or
+  // Duration::max() if the last one has been answered.
+  Duration unanswered_since() const { return unanswered_since_; }
   // Returns true if the session came from Defer and has not been opened yet.
   bool is_deferred() const { return deferred_.load(); }
 
@@ -153,13 +163,17 @@ class Session {
   MasterClient& master_;
   const Clock& clock_;
   const Options options_;
-  std::string cluster_uuid_;  // constant once the first session is open
-  uint64_t chunk_bytes_ = 0;  // the cluster's chunk size; constant once the first session is open
-  InodeId root_;              // the inode seen as "/"; constant once the first session is open
+  std::string cluster_uuid_;   // constant once the first session is open
+  uint64_t chunk_bytes_ = 0;   // the cluster's chunk size; constant once the first session is open
+  std::atomic<InodeId> root_;  // the inode seen as "/"
   MutationIds mutations_;
   Listener* listener_ = nullptr;
   std::thread thread_;
   std::atomic<bool> deferred_ = false;
+  std::atomic<Duration> unanswered_since_ = Duration::max();
+
+  absl::Mutex follower_mutex_ ABSL_ACQUIRED_BEFORE(mutex_);
+  std::function<bool(const std::string&)> may_follow_ ABSL_GUARDED_BY(follower_mutex_);
 
   mutable absl::Mutex mutex_;
   ClientId id_ ABSL_GUARDED_BY(mutex_);

@@ -100,12 +100,20 @@ absl::Status SpoolSession::ReportFill(const v1::SpoolFill& fill, Duration deadli
   request.set_client_id(id().value());
   *request.mutable_spool() = fill;
   // In an outage the disk is busy with records, and the master would not see the count.
-  if (!report_failed_) identity_.CountReport();
+  const bool had_backlog = std::exchange(has_counted_backlog_, fill.bytes() != 0);
+  if (!report_failed_ || (has_counted_backlog_ && !had_backlog)) identity_.CountReport();
   request.mutable_spool()->set_reports(identity_.ReportsOf(id()));
   const absl::StatusOr<v1::KeepAliveResponse> response = master_.Call(request, deadline);
   report_failed_ = !response.ok() && !HasReason(response.status(), v1::SESSION_EXPIRED);
   if (response.ok()) OnSessionTimeout(response->session_timeout_ms());
+  NoteAnswer(response.status());
   return response.status();
+}
+
+void SpoolSession::NoteAnswer(const absl::Status& status) {
+  if (IsTransient(status) || HasReason(status, v1::SESSION_EXPIRED)) return;
+  absl::MutexLock lock(&mutex_);
+  refusal_ = status;
 }
 
 void SpoolSession::OnSessionTimeout(uint32_t timeout_ms) {
@@ -132,8 +140,10 @@ absl::Status SpoolSession::Acquire(bool previous_has_ended, Duration deadline) {
     request.set_resume_client_id(previous.value());
     request.set_previous_owner(sessions.owner);
   }
-  APPENDFS_ASSIGN_OR_RETURN(const v1::OpenSessionResponse response,
-                            master_.Call(request, deadline));
+  const absl::StatusOr<v1::OpenSessionResponse> answer = master_.Call(request, deadline);
+  NoteAnswer(answer.ok() ? CheckSameRoot(*answer, root_) : answer.status());
+  APPENDFS_RETURN_IF_ERROR(answer.status());
+  const v1::OpenSessionResponse& response = *answer;
   const ClientId client(response.client_id());
   OnSessionTimeout(response.session_timeout_ms());
   if (response.version().current() < kProtocolWithSpools) {
@@ -141,7 +151,7 @@ absl::Status SpoolSession::Acquire(bool previous_has_ended, Duration deadline) {
     return MakeError(v1::VERSION_MISMATCH,
                      "the masters run a release without spool support: upgrade them first");
   }
-  if (absl::Status same = CheckSameRoot(response, owner_.root); !same.ok()) {
+  if (absl::Status same = CheckSameRoot(response, root_); !same.ok()) {
     if (client != previous) CloseAtMaster(client, /*delivered=*/false);
     report_failed_ = true;
     return same;
@@ -217,6 +227,7 @@ absl::StatusOr<v1::SpoolState> SpoolSession::Report(ClientId client, Sequence th
   request.mutable_inherited()->set_delivered(delivered);
   // Only Check and Close report a delivery, and no other thread may use `identity_`.
   if (delivered) request.mutable_inherited()->set_reports(identity_.ReportsOf(client));
+  request.mutable_inherited()->set_counts_backlogs(true);
   APPENDFS_ASSIGN_OR_RETURN(const v1::KeepAliveResponse response, master_.Call(request, deadline));
   return response.spool_state();
 }

@@ -63,6 +63,13 @@ class SpoolSession final : public BatchSenders {
   Duration report_interval() const { return report_interval_; }
   // Returns true if no master has accepted the last report.
   bool report_failed() const { return report_failed_; }
+  // Returns why the master refuses the spool a session or its reports, or OK.
+  absl::Status refusal() const {
+    absl::MutexLock lock(&mutex_);
+    return refusal_;
+  }
+  // Replaces Owner::root, after the client has moved to that directory.
+  void SetRoot(InodeId root) { root_ = root; }
   // Lets Close wait longer, because the leader has just responded.
   void ExpectLeader() { close_timeout_ = kExpectedCloseTimeout; }
   // Returns true if Check would report an earlier session as delivered. Must not run during Check.
@@ -108,6 +115,7 @@ class SpoolSession final : public BatchSenders {
   absl::StatusOr<v1::SpoolState> Report(ClientId client, Sequence through, bool delivered,
                                         Duration deadline);
   absl::Status ReportFill(const v1::SpoolFill& fill, Duration deadline);
+  void NoteAnswer(const absl::Status& status);
   void OnSessionTimeout(uint32_t timeout_ms);
   // Returns true if the master has confirmed the close.
   bool CloseAtMaster(ClientId client, bool delivered);
@@ -123,12 +131,14 @@ class SpoolSession final : public BatchSenders {
   const Owner owner_;
   const Sequence first_own_;  // lower sequence numbers were inherited from earlier mounts
 
-  // Only Check and Close use the next four members, so they need no lock.
+  // Only Check and Close use the next five members, so they need no lock.
   bool started_ = false;  // the first Check has run, so batches may have been numbered
   bool owned_ = false;
   bool resumed_ = false;
-  std::vector<ClientId> delivered_;  // earlier sessions that their owners have closed
+  bool has_counted_backlog_ = false;  // the last report had records
+  std::vector<ClientId> delivered_;   // earlier sessions that their owners have closed
 
+  std::atomic<InodeId> root_ = owner_.root;
   std::atomic<bool> has_several_ids_ = false;
   std::atomic<bool> report_failed_ = false;
   std::atomic<Duration> report_interval_ = kMaxReportInterval;
@@ -136,6 +146,7 @@ class SpoolSession final : public BatchSenders {
   mutable absl::Mutex mutex_;
   ClientId id_ ABSL_GUARDED_BY(mutex_);
   bool deferred_ ABSL_GUARDED_BY(mutex_) = false;
+  absl::Status refusal_ ABSL_GUARDED_BY(mutex_);
   ClientId disputed_ ABSL_GUARDED_BY(mutex_);
   // The earlier sessions, sorted by the last sequence number that each one covers.
   std::vector<Route> routes_ ABSL_GUARDED_BY(mutex_);

@@ -147,6 +147,7 @@ std::string DescribeOptions(const MountOptions& options) {
   if (options.offline) list += ",offline";
   if (options.lines) list += ",lines";
   if (options.keep_removed) list += ",keep_removed";
+  if (options.local_lock) list += ",local_lock";
   if (options.inotify) list += ",inotify";
   list += options.keeper ? ",keeper" : ",nokeeper";
   if (options.allow_other) list += *options.allow_other ? ",allow_other" : ",noallow_other";

@@ -140,6 +140,7 @@ FileHandle::FileHandle(std::shared_ptr<File> file, WriteAccess access,
       lock_user_(journal ? journal->shared().locks.UserOf(journal->id())
                          : std::make_shared<LockUser>()),
       lock_owners_(journal ? journal->LoadLockOwners() : HandleJournal::LockOwners()) {
+  has_locked_ = !lock_owners_.empty();
   CHECK(queue_ != nullptr || access == WriteAccess::kNone);
   if (WritesAtOffsets(access) || RemainderObserver()) KeepSizeUncached();
 }
@@ -183,6 +184,7 @@ absl::Status FileHandle::CheckLocks() const {
 
 void FileHandle::TrackLock(const FileLock& lock) {
   absl::MutexLock locked(&locks_mutex_);
+  has_locked_ = true;
   if (lock_owners_.insert({lock.whole_file, lock.owner}).second && journal())
     journal()->SaveLockOwners(lock_owners_);
 }
@@ -201,14 +203,14 @@ uint64_t FileHandle::FlockOwner(uint64_t id) const {
 
 bool FileHandle::TracksLock(const FileLock& lock) const {
   absl::MutexLock locked(&locks_mutex_);
-  return target_ == lock.inode && lock_owners_.contains({lock.whole_file, lock.owner});
+  return lock_target() == lock.inode && lock_owners_.contains({lock.whole_file, lock.owner});
 }
 
 std::vector<FileLock> FileHandle::TrackedLocks() const {
   std::vector<FileLock> locks;
   absl::MutexLock locked(&locks_mutex_);
   for (const auto& [whole_file, owner] : lock_owners_)
-    locks.push_back({.inode = target_, .whole_file = whole_file, .owner = owner});
+    locks.push_back({.inode = lock_target(), .whole_file = whole_file, .owner = owner});
   return locks;
 }
 
@@ -281,6 +283,7 @@ void FileHandle::QueuePlan(WriteCore::Plan& plan, WriteContext context, PendingW
   if (plan.reply == WriteCore::Reply::kWhenCommitted) {
     write.old_remainder = std::move(plan.old_remainder);
     write_state.early_ack.OnQueued(write_state.Now());
+    context.is_unlocked = !has_locked_;
     queue_->Queue(record, plan.expected, context,
                   [state = state_,
                    write = std::exchange(write, {})](const absl::StatusOr<FileOffset>& at) mutable {
@@ -321,6 +324,7 @@ void FileHandle::QueueAcknowledged(std::string_view record, std::optional<FileOf
                                    WriteContext context) {
   context.handle = journal_ ? journal_->id() : 0;
   context.is_acknowledged = true;
+  context.is_unlocked = !has_locked_;
   context.interruption = nullptr;  // the record must continue even if the caller is interrupted
   state_->write_state->early_ack.OnQueued(state_->write_state->Now());
   queue_->Queue(record, expected, context, [state = state_](const absl::StatusOr<FileOffset>& at) {

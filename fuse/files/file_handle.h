@@ -157,6 +157,9 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   // through the handle then fail with INPUT_OUTPUT.
   const std::shared_ptr<LockUser>& lock_user() const { return lock_user_; }
   absl::Status CheckLocks() const;
+  // The inode in this handle's locks. Set it before other threads can find the handle.
+  InodeId lock_target() const { return lock_target_ ? lock_target_ : target_; }
+  void SetLockTarget(InodeId inode) { lock_target_ = inode; }
   // Records that the lock's owner may hold a lock that must be released with the handle.
   void TrackLock(const FileLock& lock);
   // Called when a process closes the file, which releases its record locks. Locks that it takes
@@ -210,8 +213,8 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   QueuedFile* const queue_;  // the same object
   const WriteAccess access_;
   const std::optional<HandleJournal> journal_;
-  InodeId target_, log_node_;  // constant once the kernel knows the handle
-  bool is_sealed_ = false;     // the same
+  InodeId target_, log_node_, lock_target_;  // constant once the kernel knows the handle
+  bool is_sealed_ = false;                   // the same
   pid_t opener_ = 0;
   std::optional<uid_t> opener_uid_;
   bool is_append_only_ = false;
@@ -224,6 +227,7 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   std::atomic<bool> closed_ = false;  // a descriptor was closed since the last write
   std::atomic<bool> keeps_size_uncached_ = false;
   std::atomic<Duration> closed_at_ = Duration::min();
+  std::atomic<bool> has_locked_ = false;
   std::atomic<Copying> copying_ = Copying::kNotYet;
   std::atomic<uint64_t> synced_line_ = 0;  // changes only under `order_`
   const std::shared_ptr<LockUser> lock_user_;

@@ -182,6 +182,12 @@ bool InodeMap::HasWriter(InodeId inode) const {
   return node != nodes_.end() && node->second.handles > node->second.readers;
 }
 
+bool InodeMap::HasReader(InodeId inode) const {
+  absl::MutexLock lock(&mutex_);
+  const auto node = nodes_.find(inode);
+  return node != nodes_.end() && node->second.readers > 0;
+}
+
 std::optional<InodeMap::LogNode> InodeMap::FindLogNode(InodeId inode) const {
   absl::MutexLock lock(&mutex_);
   const auto found = nodes_.find(inode);

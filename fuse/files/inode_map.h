@@ -59,6 +59,7 @@ class InodeMap {
   std::vector<std::shared_ptr<File>> OpenFiles() const;
   bool IsOpen(InodeId inode) const;
   bool HasWriter(InodeId inode) const;
+  bool HasReader(InodeId inode) const;
 
   // The plain node of a file that is known to be rotated (docs/design/rotation.md#in-a-mount).
   struct LogNode {
@@ -100,7 +101,8 @@ class InodeMap {
   // and PromisedSize.
   bool HasUncachedSize(InodeId inode) const;
   // The largest size that has counted undelivered records. Observe reports no smaller one, because
-  // programs take that for a truncation. A rotated file keeps it only while it has a writer.
+  // programs take that for a truncation. A rotated file keeps it only while all its handles are
+  // writers, because `tail -F` stays with a file whose size it has not reached.
   uint64_t PromisedSize(InodeId inode) const;
   void RaisePromisedSize(InodeId inode, uint64_t size);
   void ForgetPromisedSize(InodeId inode, uint64_t size);  // unless it has risen above `size`
@@ -163,8 +165,8 @@ class InodeMap {
     // The next daemon can find out all about the other nodes by itself.
     bool MustBeSaved() const { return log || is_log_node || write_state != nullptr; }
     uint64_t ReportedSize() const {
-      return is_log_node && handles == readers ? largest_size
-                                               : std::max(largest_size, promised_size);
+      return is_log_node && (readers > 0 || handles == 0) ? largest_size
+                                                          : std::max(largest_size, promised_size);
     }
   };
   using Nodes = absl::flat_hash_map<InodeId, Node>;

@@ -28,6 +28,10 @@ struct InodeWriteState {
   std::atomic<int> offset_writers = 0;
   // When a handle with O_APPEND was last released.
   std::atomic<Duration> last_append_release = Duration::min();
+  // When a write last arrived, and whether a copy has got a padded page since
+  // (fuse/ops/page_fills.h).
+  std::atomic<Duration> last_write = Duration::min();
+  std::atomic<bool> has_padded_page = false;
   // The final size, once the file is known to have been rotated. The kernel's size then falls back
   // to it after each stat(2), while the writes go to a successor.
   std::atomic<uint64_t> rotated_size = UINT64_MAX;

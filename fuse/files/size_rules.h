@@ -24,6 +24,13 @@ inline bool MayCountPending(const LogUsage& usage, const PendingBytes& pending) 
          !usage.is_locked;
 }
 
+// Returns false if no wait would make the pending records readable, so that a copy would be padded
+// with zeros. But programs remove a log that looks empty, so only a reader sees it so.
+inline bool MayPromisePending(const FileStatus& status, const PendingBytes& pending,
+                              bool has_reader) {
+  return !pending.is_blocked || (status.size == 0 && !has_reader);
+}
+
 // Returns true if the file ends where the pending records follow. Further bytes may be another
 // host's, or the pending ones themselves.
 inline bool EndsBefore(const FileStatus& status, const PendingBytes& pending) {

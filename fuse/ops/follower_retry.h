@@ -15,17 +15,16 @@ namespace appendfs::fuse {
 // requests, such as the writes that go to a spool.
 inline constexpr int kMaxWaitingFollowers = 128;
 
-// Returns the result of `attempt`. If that fails because the cluster is unavailable and
-// `is_following` returns true, retries until the cluster is back, the request is interrupted or the
-// mount ends. See FollowerTracker.
-template <class Attempt, class IsFollowing>
-auto RetryForFollower(MountState& state, Attempt attempt, IsFollowing is_following) {
-  const auto may_retry = [&state](const absl::Status& status) {
+// Returns the result of `attempt`. Retries it while it fails because the cluster is unavailable and
+// `must_wait` returns true, until the request is interrupted or the mount ends.
+template <class Attempt, class MustWait>
+auto RetryWhile(MountState& state, Attempt attempt, MustWait must_wait) {
+  const auto may_retry = [&](const absl::Status& status) {
     return (IsTransient(status) || HasReason(status, v1::SPOOLED)) && InterruptionStatus().ok() &&
-           !state.session_has_ended();
+           !state.session_has_ended() && must_wait();
   };
   auto result = attempt();
-  if (result.ok() || !may_retry(result.status()) || !is_following()) return result;
+  if (result.ok() || !may_retry(result.status())) return result;
   if (++state.waiting_followers <= kMaxWaitingFollowers) {
     // An attempt normally takes a whole timeout. The pause is for those that fail immediately.
     constexpr Duration kPause = std::chrono::milliseconds(100);
@@ -38,6 +37,14 @@ auto RetryForFollower(MountState& state, Attempt attempt, IsFollowing is_followi
   }
   --state.waiting_followers;
   return result;
+}
+
+// Like RetryWhile, for a request that stays a follower's once it has been recognized as one. See
+// FollowerTracker.
+template <class Attempt, class IsFollowing>
+auto RetryForFollower(MountState& state, Attempt attempt, IsFollowing is_following) {
+  bool follows = false;
+  return RetryWhile(state, attempt, [&] { return follows = follows || is_following(); });
 }
 
 // Returns true if the current request may belong to a follower that checks whether its file was

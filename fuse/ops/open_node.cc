@@ -79,9 +79,8 @@ bool MayOpenOffline(const MountState& state, int flags) {
 }
 
 bool MayCreateOffline(const MountState& state, int flags) {
-  // `job > run.log` only appends. If the name turns out to exist, nothing is truncated.
-  return MayOpenOffline(state,
-                        (flags & O_ACCMODE) == O_WRONLY ? (flags & ~O_TRUNC) | O_APPEND : flags);
+  // A new file is only appended to. If the name turns out to exist, nothing is truncated.
+  return state.offline != nullptr && (flags & O_EXCL) == 0;
 }
 
 OpenedFile OpenNode(fuse_req_t request, InodeId node, int flags) {

@@ -27,13 +27,32 @@ void ReplyReadError(fuse_req_t request, const absl::Status& status) {
   fuse_reply_err(request, HasReason(status, v1::NO_ENTRY) ? ESTALE : ToErrno(status));
 }
 
+bool IsBlockedByQuota(MountState& state, InodeId node) {
+  return state.offline != nullptr && !IsSealedNode(node) &&
+         state.offline->FindPendingBytes(node, state.LogOf(node)).is_blocked;
+}
+
+// Returns true if an open or a size of the node may have come from memory. Its reads then never
+// time out, because programs take a failed read for the end of the file, or fill their copy with
+// zeros. Other reads must, because the chunk that they need may be lost for good. Blocks.
+bool HasPromisedData(MountState& state, InodeId node) {
+  if (state.offline == nullptr) return false;
+  state.Stat(node).IgnoreError();  // it makes a guess if the cluster still cannot tell the size
+  return state.offline->MayHaveGuessed() ||
+         state.offline->FindPendingBytes(node, state.LogOf(node)).bytes > 0;
+}
+
 // Serves a read of a handle that uses the page cache.
 void FillPages(fuse_req_t request, const FileHandle& handle, uint64_t final_size, size_t size,
                off_t offset) {
   if (!StateOf(request).inodes.BeginCachedRead(handle.node(), final_size))
     return ReplyStatus(request, MakeError(v1::INPUT_OUTPUT, "the size of a sealed file changed"));
-  const absl::StatusOr<Buffer> bytes =
-      ReadForPageCache(handle.file(), final_size, static_cast<uint64_t>(offset), size);
+  const absl::StatusOr<Buffer> bytes = RetryWhile(
+      StateOf(request),
+      [&] {
+        return ReadForPageCache(handle.file(), final_size, static_cast<uint64_t>(offset), size);
+      },
+      [&] { return HasPromisedData(StateOf(request), handle.node()); });
   if (!bytes.ok()) return ReplyReadError(request, bytes.status());
   fuse_reply_buf(request, bytes->data(), bytes->size());
 }
@@ -77,28 +96,36 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
   const InodeId inode = state.inodes.ToInode(node);
   const auto begin = static_cast<uint64_t>(offset);
   const InodeId id = state.inodes.ToId(node);
+  // Only the kernel's own requests for pages have no lock owner.
+  const bool is_fill = info->lock_owner == 0;
+  if (absl::Status may = is_fill ? CheckMayBeginCopy(state, *handle) : absl::OkStatus(); !may.ok())
+    return ReplyStatus(request, may);
   const auto read = [&]() -> absl::StatusOr<Buffer> {
+    const bool is_blocked = !is_fill && IsBlockedByQuota(state, id);
+    if (is_blocked && IsProvisional(state.offline->RealInodeOr(id))) return Buffer();
     APPENDFS_ASSIGN_OR_RETURN(const auto file, CheckedFileToRead(request, id, handle));
+    if (is_blocked) return file->Read(FileOffset(begin), size);
     if (begin + size > file->known_size()) {
       ShowRemainder(*handle);
       QueueRemainders(state, id, LineOccasion::kLook);
       if (state.offline != nullptr)
         APPENDFS_RETURN_IF_ERROR(state.offline->AwaitResolved(file->inode()));
     }
-    // Only the kernel's own requests for pages have no lock owner.
     APPENDFS_ASSIGN_OR_RETURN(
         Buffer bytes,
-        info->lock_owner == 0
-            ? FillGrowingPages(state, *handle, *file, begin, size, info->flags)
-            : ReadDirectly(state, id, *file,
-                           {handle.get(), info->lock_owner, begin, fuse_req_ctx(request)->pid},
-                           size));
+        is_fill ? FillGrowingPages(state, *handle, *file, begin, size, info->flags)
+                : ReadDirectly(state, id, *file,
+                               {handle.get(), info->lock_owner, begin, fuse_req_ctx(request)->pid},
+                               size));
     if (state.offline != nullptr && !bytes.empty())
       state.offline->OnSizeReported(state.offline->NumberOf(*file), begin + bytes.size());
     return bytes;
   };
-  const absl::StatusOr<Buffer> bytes = RetryForFollower(
-      state, read, [&] { return state.followers.IsFollowingRead(inode, info->fh, begin + size); });
+  // A fill holds locks on pages, for which each open of the log would wait.
+  const absl::StatusOr<Buffer> bytes = RetryWhile(state, read, [&] {
+    return state.followers.IsFollowingRead(inode, info->fh, begin + size) ||
+           (!is_fill && HasPromisedData(state, id));
+  });
   if (!bytes.ok()) return ReplyReadError(request, bytes.status());
   if (bytes->empty()) state.followers.OnEndOfFile(inode, info->fh, begin);
   fuse_reply_buf(request, bytes->data(), bytes->size());
@@ -167,6 +194,7 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
       mode.observer = fuse_req_ctx(request)->pid;
   }
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
+  AwaitPaddedPage(state, handle->write_state());
   ApplyCallFlags(mode, handle->write_state().ends(), static_cast<uint64_t>(offset));
   // A write at another offset usually fails, and must not be mistaken for a remote append.
   if (state.local_changes != nullptr &&
@@ -207,12 +235,12 @@ void Fsync(fuse_req_t request, fuse_ino_t, int, fuse_file_info* info) {
 void Flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   // Closing any descriptor releases all of the process's record locks on the file.
-  const FileLock locked{.inode = handle->target(), .owner = info->lock_owner};
+  const FileLock locked{.inode = handle->lock_target(), .owner = info->lock_owner};
   MountState& state = StateOf(request);
-  FileLocks& locks = state.client.locks();
+  FileLocks& locks = state.locks();
   // Locks belong to the log, but reading another of its files must not release a writer's.
   const auto has_locked_here = [&](const std::shared_ptr<FileHandle>& other) {
-    return other->TracksLock({.inode = other->target(), .owner = locked.owner}) &&
+    return other->TracksLock({.inode = other->lock_target(), .owner = locked.owner}) &&
            !state.IsOtherFile(other->inode(), handle->inode()) &&
            IsSealedNode(other->node()) == IsSealedNode(handle->node());
   };
@@ -249,7 +277,7 @@ void Flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
       had_locks ||
       (killed && std::any_of(tracked.begin(), tracked.end(),
                              [&locks](const FileLock& lock) { return locks.HasAny(lock); }));
-  if (unlocks) MountState::WaitToUnlock(handle->file(), state.SyncDurability(), killed);
+  if (unlocks) state.WaitToUnlock(handle->file(), state.SyncDurability(), killed);
   if (!had_locks) return close();
   locks.Unlock(locked, [close](const absl::StatusOr<LockOutcome>&) { close(); });
 }

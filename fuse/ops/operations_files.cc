@@ -73,9 +73,8 @@ void AddHandle(fuse_req_t request, InodeId node, std::shared_ptr<File> file, Wri
   if (state.offline != nullptr) {
     const InodeId target = state.offline->NumberOf(handle->file());
     const bool is_guess =
-        AsDeferred(handle->file()) != nullptr ||
-        (MayOpenOffline(state, info->flags) && (IsProvisional(target) || IsProvisional(node) ||
-                                                state.offline->OutageAge() > Duration::zero()));
+        AsDeferred(handle->file()) != nullptr || IsProvisional(target) || IsProvisional(node) ||
+        (MayOpenOffline(state, info->flags) && state.offline->OutageAge() > Duration::zero());
     handle->SetOpenedOffline(target,
                              is_guess && (AccessFor(info->flags) & kMayRead) != 0 &&
                                  !CredentialsOf(request).Has(UserCredentials::kDacOverride));
@@ -148,11 +147,11 @@ void RemoveHandle(MountState& state, InodeId node, fuse_file_info* info) {
   // the open file description. The kernel may have given its owner id to a newer one already, whose
   // F_OFD_SETLK locks must stay.
   for (const FileLock& lock : handle->TrackedLocks())
-    if (state.client.locks().HasAny(lock) &&
+    if (state.locks().HasAny(lock) &&
         (lock.whole_file ||
          state.HandlesOf(node, [&lock](const FileHandle& other) { return other.TracksLock(lock); })
              .empty()))
-      state.client.locks().Unlock(lock, [](const absl::StatusOr<LockOutcome>&) {});
+      state.locks().Unlock(lock, [](const absl::StatusOr<LockOutcome>&) {});
   if (handle->journal()) handle->journal()->Erase();
   // close(2) has already waited for the queued writes, unless its process was killed.
   if (!IsSealedNode(node))
@@ -218,7 +217,8 @@ void Open(fuse_req_t request, fuse_ino_t kernel_id, fuse_file_info* info) {
   if (IsWritable(info->flags) && (info->flags & (O_APPEND | O_NONBLOCK)) == 0)
     QueueRemainders(state, node, LineOccasion::kOffsetOpen);
   // In `: > log; job > log`, the second open creates the log as much as the first.
-  const bool is_new = (info->flags & O_TRUNC) != 0 && MayCreateOffline(state, info->flags) &&
+  const bool is_new = (AccessFor(info->flags) & kMayWrite) != 0 &&
+                      MayCreateOffline(state, info->flags) &&
                       IsProvisional(state.offline->RealInodeOr(node)) &&
                       state.offline->FindPendingBytes(node, node).bytes == 0;
   absl::StatusOr<std::shared_ptr<File>> file =

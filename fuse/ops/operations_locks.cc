@@ -29,7 +29,7 @@ LockSpan SpanOf(const struct flock& requested) {
 
 FileLock RecordLock(const FileHandle& handle, const fuse_file_info& info,
                     const struct flock& requested) {
-  return {.inode = handle.target(),
+  return {.inode = handle.lock_target(),
           .owner = info.lock_owner,
           .span = SpanOf(requested),
           .mode = requested.l_type == F_WRLCK ? LockMode::kExclusive : LockMode::kShared,
@@ -46,24 +46,21 @@ int ErrnoOf(const absl::StatusOr<LockOutcome>& outcome) {
   return EIO;
 }
 
-// Locks belong to the log, which the client knows only of an open file. Returns false if it has
-// replied with an error.
-bool OpenIfDeferred(fuse_req_t request, FileHandle& handle, bool waits) {
+// The master's locks belong to the log, which the client knows only of an open file. Returns false
+// if it has replied with an error.
+bool OpenIfDeferred(fuse_req_t request, FileHandle& handle) {
   DeferredFile* const deferred = AsDeferred(handle.file());
-  if (deferred == nullptr) return true;
-  absl::Status opened;
-  do {
-    opened = OutageGuard(request).CheckLateRead(handle);
-    if (opened.ok()) opened = deferred->Open(StateOf(request).client).status();
-  } while (waits && IsTransient(opened) && SleepUnlessInterrupted(kFlockRetryInterval));
+  if (deferred == nullptr || StateOf(request).local_locks) return true;
+  absl::Status opened = OutageGuard(request).CheckLateRead(handle);
+  if (opened.ok()) opened = deferred->Open(StateOf(request).client).status();
   if (!opened.ok()) ReplyStatus(request, opened);
   return opened.ok();
 }
 
 void GetLock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock* requested) {
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
-  if (!OpenIfDeferred(request, *handle, /*waits=*/false)) return;
-  const auto holder = StateOf(request).client.locks().Test(RecordLock(*handle, *info, *requested));
+  if (!OpenIfDeferred(request, *handle)) return;
+  const auto holder = StateOf(request).locks().Test(RecordLock(*handle, *info, *requested));
   if (!holder.ok()) return ReplyStatus(request, holder.status());
   struct flock answer = *requested;
   answer.l_whence = SEEK_SET;
@@ -84,17 +81,17 @@ void GetLock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock*
 void Unlock(fuse_req_t request, FileHandle& handle, const FileLock& lock) {
   handle.QueueRemainder();
   QueueSyncedLinesOfCaller(StateOf(request));
-  MountState::WaitToUnlock(handle.file(), DurabilityLevel::kOnServers, /*killed=*/false);
-  StateOf(request).client.locks().Unlock(
+  StateOf(request).WaitToUnlock(handle.file(), DurabilityLevel::kOnServers, /*killed=*/false);
+  StateOf(request).locks().Unlock(
       lock, [reply = DeferredReply(request)](const absl::StatusOr<LockOutcome>& outcome) {
         reply.SendErrno(ErrnoOf(outcome));
       });
 }
 
 void Lock(fuse_req_t request, FileHandle& handle, const FileLock& lock, bool wait) {
-  if (!OpenIfDeferred(request, handle, wait)) return;
+  if (!OpenIfDeferred(request, handle)) return;
   handle.TrackLock(lock);
-  StateOf(request).client.locks().Lock(
+  StateOf(request).locks().Lock(
       lock, wait, handle.lock_user(),
       [reply = DeferredReply(request)](const absl::StatusOr<LockOutcome>& outcome) {
         reply.SendErrno(ErrnoOf(outcome));
@@ -120,15 +117,15 @@ void SetLock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock*
 void Flock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, int operation) {
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   const FileLock lock{
-      .inode = handle->target(),
+      .inode = handle->lock_target(),
       .whole_file = true,
       .owner = handle->FlockOwner(info->fh),
       .mode = (operation & LOCK_EX) != 0 ? LockMode::kExclusive : LockMode::kShared};
   if ((operation & LOCK_UN) != 0) return Unlock(request, *handle, lock);
   if ((operation & LOCK_NB) == 0) return Lock(request, *handle, lock, /*wait=*/true);
-  if (!OpenIfDeferred(request, *handle, /*waits=*/false)) return;
+  if (!OpenIfDeferred(request, *handle)) return;
   handle->TrackLock(lock);
-  FileLocks& locks = StateOf(request).client.locks();
+  FileLocks& locks = StateOf(request).locks();
   absl::StatusOr<LockOutcome> outcome = Try(locks, *handle, lock);
   for (int attempt = 1;
        attempt < kFlockAttempts && outcome.ok() && *outcome == LockOutcome::kCollides; ++attempt) {

@@ -14,6 +14,9 @@ constexpr Duration kReopenTime = std::chrono::milliseconds(100);
 // The kernel releases a handle shortly after close(2) has returned.
 constexpr Duration kMaxReleaseDelay = std::chrono::milliseconds(200);
 constexpr Duration kReleasePollInterval = std::chrono::milliseconds(1);
+// The kernel does not report when a request that it has begun is queued, or when a copy has
+// compared a page with the file's size. Each takes microseconds, unless its thread is preempted.
+constexpr Duration kKernelStepTime = std::chrono::milliseconds(50);
 
 OpenLogs::Handles OtherWriters(MountState& state, const FileHandle& reader) {
   return state.HandlesOf(reader.node(), [&](const FileHandle& other) {
@@ -66,20 +69,48 @@ absl::Status AdmitPaddedMapping(MountState& state, const FileHandle& handle, uin
   return is_safe ? absl::OkStatus() : WrittenHereError();
 }
 
+// Reads the last page for a copy that was admitted before a writer came. The kernel lets no write
+// begin while this fill has the page locked, and drops the page before the next one.
+absl::StatusOr<Buffer> FillBesideWriter(FileHandle& handle, File& file, uint64_t offset,
+                                        size_t size, Duration begun) {
+  if (!SleepUnlessInterrupted(kKernelStepTime)) return InterruptionStatus();
+  InodeWriteState& writes = handle.write_state();
+  writes.has_padded_page = true;
+  APPENDFS_ASSIGN_OR_RETURN(Buffer bytes, ReadToEndForPageCache(file, offset, size));
+  // The kernel's size may count an unfinished line. A short reply lowers it, unless a write has
+  // ended since the kernel made this request.
+  if (bytes.size() == size || writes.kernel_size() <= offset + bytes.size() ||
+      writes.last_write.load() < begun - kKernelStepTime)
+    return bytes;
+  return WrittenHereError();
+}
+
 }  // namespace
+
+absl::Status CheckMayBeginCopy(MountState& state, const FileHandle& handle) {
+  if (state.offline == nullptr || handle.copying() == FileHandle::Copying::kAllowed ||
+      state.offline->OutageAge() == Duration::zero() || !CurrentCaller().MayBeCopying())
+    return absl::OkStatus();
+  return MakeError(v1::INVALID, "the cluster is unreachable: use read(2)");
+}
+
+void AwaitPaddedPage(MountState& state, InodeWriteState& file) {
+  file.last_write = state.clock.Monotonic();
+  if (file.has_padded_page.exchange(false)) SleepUnlessInterrupted(kKernelStepTime);
+}
 
 absl::StatusOr<Buffer> FillGrowingPages(MountState& state, FileHandle& handle, File& file,
                                         uint64_t offset, size_t size, int open_flags) {
   // The kernel lets no program write to a file that is being executed.
   if (IsOpenForExec(open_flags)) return ReadToEndForPageCache(file, offset, size);
+  const Duration begun = state.clock.Monotonic();
   if (HasNoWriter(state, handle, kReopenTime)) handle.SetCopying(FileHandle::Copying::kAllowed);
   if (handle.copying() != FileHandle::Copying::kAllowed && CurrentCaller().MayBeCopying())
     APPENDFS_RETURN_IF_ERROR(AdmitCopy(state, handle, kReopenTime));
   APPENDFS_ASSIGN_OR_RETURN(Buffer bytes, ReadToEndForPageCache(file, offset, size));
   if (bytes.size() == size || HasNoWriter(state, handle, Duration::zero())) return bytes;
-  APPENDFS_RETURN_IF_ERROR(CurrentCaller().MayBeCopying()
-                               ? AdmitCopy(state, handle, Duration::zero())
-                               : AdmitPaddedMapping(state, handle, offset + bytes.size()));
+  if (CurrentCaller().MayBeCopying()) return FillBesideWriter(handle, file, offset, size, begun);
+  APPENDFS_RETURN_IF_ERROR(AdmitPaddedMapping(state, handle, offset + bytes.size()));
   return bytes;
 }
 

@@ -162,6 +162,8 @@ absl::StatusOr<FileStatus> MountState::Stat(InodeId node) {
 void MountState::PromisePending(const FileStatus& status) {
   if (offline == nullptr) return;
   const PendingBytes pending = offline->FindPendingBytes(status.inode, LogOf(status.inode));
+  if (!MayPromisePending(status, pending, inodes.HasReader(status.inode)))
+    return inodes.ForgetPromisedSize(status.inode, UINT64_MAX);
   if (const uint64_t size = ChooseSize(status, pending); size > status.size)
     inodes.RaisePromisedSize(status.inode, size);
 }
@@ -239,6 +241,10 @@ absl::Status MountState::CheckForRotation(InodeId node) {
 }
 
 void MountState::AddHandle(uint64_t id, const std::shared_ptr<FileHandle>& handle) {
+  if (local_locks)
+    handle->SetLockTarget(!IsProvisional(handle->target()) ? handle->file().log()
+                          : IsProvisional(handle->node())  ? handle->node()
+                                                           : LogOf(handle->node()));
   files.Add(id, handle);
   open_logs.Add(LogOf(handle->node()), handle);
   if (!IsProvisional(handle->target())) return open_logs.Add(LogOf(*handle), handle);
@@ -276,6 +282,7 @@ OpenLogs::Handles MountState::HandlesOfLog(InodeId log,
 }
 
 LogUsage MountState::UsageOf(InodeId node) {
+  // The holder of a local lock has no other host's lines to wait for.
   const auto is_held = [this](const FileLock& lock) { return client.locks().HasAny(lock); };
   LogUsage usage;
   for (const auto& handle : HandlesOf(node)) {
@@ -308,7 +315,8 @@ absl::StatusOr<std::shared_ptr<File>> MountState::FileToRead(
   return std::shared_ptr<File>(handle, &handle->file());
 }
 
-void MountState::WaitToUnlock(File& file, DurabilityLevel durability, bool killed) {
+void MountState::WaitToUnlock(File& file, DurabilityLevel durability, bool killed) const {
+  if (local_locks) return;
   if (!killed && !HasReason(WaitForQueue(file, durability), v1::INTERRUPTED)) return;
   const auto answered = std::make_shared<absl::Notification>();
   file.FlushAsync([answered] { answered->Notify(); });

@@ -21,6 +21,7 @@
 #include "fuse/files/kernel_leases.h"
 #include "fuse/files/kernel_names.h"
 #include "fuse/files/local_changes.h"
+#include "fuse/files/local_locks.h"
 #include "fuse/files/lookup_pins.h"
 #include "fuse/files/open_logs.h"
 #include "fuse/files/size_rules.h"
@@ -129,6 +130,12 @@ struct MountState {
   const Duration begun = clock.Monotonic();
   // True once the unmount has begun: the mount accepts no new requests and flushes its queues.
   std::atomic<bool> unmounting = false;
+  // Null without the option `local_lock`. It outlives the calls that wait in it.
+  const std::unique_ptr<LocalLocks> local_locks =
+      options.local_lock
+          ? std::make_unique<LocalLocks>([this](InodeId number) { return offline->LogOf(number); },
+                                         journal == nullptr ? nullptr : &journal->locks)
+          : nullptr;
   const std::shared_ptr<CallTracker> calls = std::make_shared<CallTracker>();
   InterruptMonitor interrupts;
   InodeMap inodes;
@@ -164,6 +171,8 @@ struct MountState {
 
   // Returns true if a request from this thread has been in flight for more than a second.
   bool IsBlocked(pid_t thread) const;
+
+  FileLocks& locks() { return local_locks ? *local_locks : client.locks(); }
 
   // Returns the durability level that fsync(2) and close(2) wait for.
   DurabilityLevel SyncDurability() const {
@@ -264,7 +273,8 @@ struct MountState {
   // Flushes the file before one of its locks is released, so that the next holder sees what was
   // written under the lock. If the program was `killed`, or is killed meanwhile, waits only as long
   // as a healthy cluster needs to respond. Blocks.
-  static void WaitToUnlock(File& file, DurabilityLevel durability, bool killed);
+  // The holders of a local lock share the log's queue, so they need no wait.
+  void WaitToUnlock(File& file, DurabilityLevel durability, bool killed) const;
   // Waits up to `timeout` for all append queues to drain, not counting spooled data. Returns true
   // if they did.
   bool FlushAll(std::chrono::milliseconds timeout);

@@ -99,6 +99,7 @@ bool* FindFeature(std::string_view name, MountOptions& options) {
   if (name == "inotify") return &options.inotify;
   if (name == "lines") return &options.lines;
   if (name == "keep_removed") return &options.keep_removed;
+  if (name == "local_lock") return &options.local_lock;
   return name == "logger" ? &options.logger : nullptr;
 }
 

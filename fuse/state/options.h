@@ -40,6 +40,7 @@ struct MountOptions {
   bool offline = false;  // mount, and open files for appending, while the cluster is unreachable
   bool lines = false;    // a record ends at a newline; see LineBuffer
   bool keep_removed = false;  // as in ClientOptions
+  bool local_lock = false;    // locks exclude only the programs of this mount
   bool logger = false;        // stands for other options; see ExpandLoggerOption
   std::string cluster_uuid;   // the UUID of the required cluster; empty accepts any cluster
   std::string identity;       // the identity file, or "none"; see ClientOptions::identity

@@ -431,7 +431,6 @@ void ClientNode::Process::BeginLocks() {
     world_.kernel.counts["former lock holders refused"]++;
     locks_->OnGuardRefused(inode);
   };
-  if (world_.kernel.Chance(0.75)) locks_->KeepFlocks();
   locks_->Restore();
   for (uint64_t programs = 1 + world_.kernel.Random(2); programs > 0; --programs)
     world_.kernel.StartFiber(node_.host, [this, programs] { LockLoop(programs << 32); });
@@ -444,7 +443,6 @@ void ClientNode::Process::LockLoop(uint64_t first_owner) {
                 .whole_file = true,
                 .owner = first_owner,
                 .mode = LockMode::kExclusive};
-  // A host keeps a lock only while the other hosts leave it alone.
   const bool is_rare = node_.workload_.has_rare_lockers && number_ % 3 != 1;
   const Duration max_pause = milliseconds(is_rare ? 6000 : 50);
   if (is_rare) kernel.Wait([] { return false; }, kernel.Between({}, max_pause));
@@ -454,10 +452,6 @@ void ClientNode::Process::LockLoop(uint64_t first_owner) {
     const auto outcome = std::make_shared<std::optional<absl::StatusOr<LockOutcome>>>();
     locks_->Lock(lock, /*wait=*/kernel.Chance(0.8), user,
                  [outcome](auto result) { *outcome = result; });
-    if (*outcome && (*outcome)->ok() && ***outcome == LockOutcome::kGranted) {
-      kernel.counts["kept locks granted"]++;
-      world_.history->CheckLocalGrant(number_);
-    }
     kernel.Wait([outcome] { return outcome->has_value(); }, Duration::max());
     if ((*outcome)->ok() && ***outcome == LockOutcome::kGranted) {
       kernel.counts["locks granted"]++;

@@ -258,14 +258,6 @@ void History::Granted(uint32_t process, uint64_t incarnation) {
   last_grant_[process] = grants_.size();
 }
 
-// A session can end right after a grant, so the second for which a lock is kept may overlap the
-// next.
-void History::CheckLocalGrant(uint32_t process) {
-  const size_t next = last_grant_[process];
-  if (next < grants_.size() && world_.kernel.now() > grants_[next].time + milliseconds(1100))
-    world_.kernel.Fail(StrCat("process ", process, " grants a kept lock that has passed on"));
-}
-
 // Checks that the record does not follow one of a later holder of the lock. A leader knows nothing
 // of the grants of its predecessors, so only its own count.
 void History::CheckLockOrder(const RecordId& id, uint64_t offset) {

@@ -45,8 +45,6 @@ class History {
   // Records that a leader has granted the lock on the first file. The records that the process
   // begins from now on belong to this grant.
   void Granted(uint32_t process, uint64_t incarnation);
-  // Checks that the process may grant the lock to one of its programs without asking the master.
-  void CheckLocalGrant(uint32_t process);
 
   // Returns the highest end offset of the file that has been acknowledged to any client.
   uint64_t acknowledged(uint32_t file) { return files_[file].acknowledged; }

@@ -84,7 +84,6 @@ constexpr BestScenario kBestScenarios[] = {
     {"kGrantUnfenced", "locks"},
     {"kTailAfterLockLost", "locks"},
     {"kRetakePassedLock", "locks"},
-    {"kKeepUnconfirmed", "locks"},
     {"kUnlockUndelivered", kLocksAndSpools},
     {"kRotateForgetsBatches", "lost replies", true},
     {"kRotateCopiesOffsets", "lost replies", true},

@@ -30,11 +30,6 @@ class SimLockClient final : public LockClient {
            });
          });
   }
-  void Send(const v1::KeepLockRequest& request, Duration deadline,
-            Done<v1::KeepLockResponse> done) override {
-    Call(deadline, std::move(done),
-         [request](SimLeader& leader, auto reply) { leader.locks().Keep(request, reply); });
-  }
   void Send(const v1::WithdrawLockRequest& request, Duration deadline,
             Done<v1::WithdrawLockResponse> done) override {
     Call(deadline, std::move(done), [request](SimLeader& leader, auto reply) {

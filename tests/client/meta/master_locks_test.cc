@@ -33,10 +33,6 @@ class FakeLockClient final : public LockClient {
             Done<v1::SetLockResponse> done) override {
     sets.push_back({request, until, std::move(done)});
   }
-  void Send(const v1::KeepLockRequest& request, Duration until,
-            Done<v1::KeepLockResponse> done) override {
-    keeps.push_back({request, until, std::move(done)});
-  }
   void Send(const v1::WithdrawLockRequest& request, Duration until,
             Done<v1::WithdrawLockResponse> done) override {
     withdrawals.push_back({request, until, std::move(done)});
@@ -51,7 +47,6 @@ class FakeLockClient final : public LockClient {
   }
 
   std::deque<Sent<v1::SetLockRequest, v1::SetLockResponse>> sets;
-  std::deque<Sent<v1::KeepLockRequest, v1::KeepLockResponse>> keeps;
   std::deque<Sent<v1::WithdrawLockRequest, v1::WithdrawLockResponse>> withdrawals;
   std::optional<v1::ReclaimLocksRequest> reclaimed;
   absl::StatusOr<v1::ReclaimLocksResponse> on_reclaim = v1::ReclaimLocksResponse();
@@ -117,110 +112,25 @@ class MasterLocksTest : public testing::Test {
                       }}};
 };
 
-class KeptFlocksTest : public MasterLocksTest {
- protected:
-  // Owner 1 holds a lock that may be kept.
-  KeptFlocksTest() {
-    locks_.KeepFlocks();
-    Take(Flock(1));
-    EXPECT_FALSE(master_->sets.front().request.wants_to_keep());  // it may be the only one
-    GrantNext();
-    Unlock(1);
-    GrantNext();
-    Take(Flock(1));
-    SetLockResponse response;
-    response.set_may_keep(true);
-    Answer(std::move(response));
+TEST_F(MasterLocksTest, WaitForAHolder_OutlastsTheTimeout) {
+  const auto result = Take(Lock(), /*wait=*/true);
+  for (int attempt = 0; attempt < 10; ++attempt) {
+    time_.Advance(std::chrono::seconds(20));
+    Answer(MakeError(v1::TIMED_OUT, "the lock is still held"));
+    timers_.RunAll();
   }
-  static FileLock Flock(uint64_t owner, LockMode mode = LockMode::kExclusive) {
-    return {.inode = InodeId(5), .whole_file = true, .owner = owner, .mode = mode};
-  }
-  static bool Is(const std::shared_ptr<LockResult>& result, LockOutcome outcome) {
-    return *result && (*result)->ok() && ***result == outcome;
-  }
-  void Unlock(uint64_t owner) {
-    locks_.Unlock(Flock(owner), [](const auto&) {});
-  }
-  void Recall() {
-    auto done = std::move(master_->keeps.front().done);
-    std::move(done)(v1::KeepLockResponse());
-  }
-  // Grants the only pending request, and describes it.
-  std::string GrantNext() {
-    if (master_->sets.size() != 1) return StrCat(master_->sets.size(), " requests");
-    const v1::SetLockRequest request = master_->sets.front().request;
-    Answer(SetLockResponse::GRANTED);
-    const bool is_unlock = request.action() == v1::SetLockRequest::UNLOCK;
-    return StrCat(is_unlock ? "unlock " : "lock ", request.lock().owner());
-  }
-};
-
-TEST_F(KeptFlocksTest, OwnersTakeTurnsWithoutRequests) {
-  EXPECT_TRUE(Is(Take(Flock(2)), LockOutcome::kCollides));
-  const auto waiter = Take(Flock(2), /*wait=*/true);
-  EXPECT_FALSE(*waiter);
-  Unlock(1);
-  EXPECT_TRUE(Is(waiter, LockOutcome::kGranted));
-  Unlock(1);  // the master knows the lock under this owner
-  EXPECT_FALSE(locks_.HasAny(Flock(1)));
-  EXPECT_TRUE(locks_.HasAny(Flock(2)));
-  EXPECT_TRUE(Is(Take(Flock(1, LockMode::kShared)), LockOutcome::kCollides));
-  Unlock(2);
-  EXPECT_TRUE(master_->sets.empty());
+  EXPECT_TRUE(master_->withdrawals.empty());
+  Answer(SetLockResponse::GRANTED);
+  EXPECT_EQ(***result, LockOutcome::kGranted);
 }
 
-TEST_F(KeptFlocksTest, RecallOfAnIdleLock_UnlocksAfterTheAppends) {
-  has_queued_appends_ = true;
-  Unlock(1);
-  Recall();
-  EXPECT_TRUE(master_->sets.empty());
-  DeliverAppends();
-  EXPECT_EQ(GrantNext(), "unlock 1");
-}
-
-TEST_F(KeptFlocksTest, RecallOfALockInUse_IsReported_AndWaitersAskTheMaster) {
-  Unlock(1);
-  Take(Flock(2));
-  const auto waiter = Take(Flock(3), /*wait=*/true);
-  Recall();
-  EXPECT_TRUE(master_->keeps.back().request.is_in_use());
-  Unlock(2);
-  EXPECT_EQ(GrantNext(), "unlock 1");
-  EXPECT_FALSE(*waiter);
-  EXPECT_EQ(GrantNext(), "lock 3");
-  EXPECT_TRUE(Is(waiter, LockOutcome::kGranted));
-}
-
-TEST_F(KeptFlocksTest, SilentMaster_NoGrantAfterASecond) {
-  Unlock(1);
-  time_.Advance(std::chrono::seconds(1));
-  EXPECT_FALSE(*Take(Flock(2)));
-  EXPECT_EQ(GrantNext(), "unlock 1");
-}
-
-TEST_F(KeptFlocksTest, Downgrade_IsAtomic_AndLetsReadersIn) {
-  Unlock(1);
-  Take(Flock(2));
-  const auto reader = Take(Flock(3, LockMode::kShared), /*wait=*/true);
-  Take(Flock(2, LockMode::kShared));
-  EXPECT_EQ(GrantNext(), "lock 1");
-  EXPECT_TRUE(locks_.HasAny(Flock(2)));
-  EXPECT_EQ(GrantNext(), "lock 3");
-  EXPECT_TRUE(Is(reader, LockOutcome::kGranted));
-
-  Take(Flock(2), /*wait=*/true);
-  EXPECT_EQ(GrantNext(), "unlock 1");
-  EXPECT_EQ(GrantNext(), "lock 2");
-}
-
-TEST_F(KeptFlocksTest, LostLock_FailsOnlyItsHolder) {
-  Unlock(1);
-  const auto first = std::exchange(user_, std::make_shared<LockUser>());
-  Take(Flock(2));
-  locks_.OnGuardRefused(InodeId(5));
-  EXPECT_FALSE(first->lost);
-  EXPECT_TRUE(user_->lost);
-  EXPECT_FALSE(locks_.HasAny(Flock(2)));
+TEST_F(MasterLocksTest, WaitForTheCluster_EndsAfterTheTimeout) {
+  const auto result = Take(Lock(), /*wait=*/true);
+  time_.Advance(std::chrono::seconds(30));
+  Answer(MakeError(v1::UNREACHABLE, "no route"));
+  ASSERT_EQ(master_->withdrawals.size(), 1u);
+  std::move(master_->withdrawals.front().done)(MakeError(v1::UNREACHABLE, "no route"));
+  EXPECT_EQ(ReasonIn(result), v1::UNREACHABLE);
 }
 
 TEST_F(MasterLocksTest, Granted_IsRememberedUntilUnlocked) {

@@ -87,9 +87,11 @@ class OfflineHost:
 
 
 @contextlib.contextmanager
-def logger_host(here: Here, directory: Path, timeout: str = "1h") -> Iterator[OfflineHost]:
+def logger_host(
+    here: Here, directory: Path, timeout: str = "1h", options: str = ""
+) -> Iterator[OfflineHost]:
     """A host that has mounted the test's directory with `logger`. `timeout` may be empty."""
-    options = f",logger,timeout={timeout}" if timeout else ",logger"
+    options += f",logger,timeout={timeout}" if timeout else ",logger"
     host = OfflineHost(here.cluster, directory, options, here.name)
     host.mount()
     try:

@@ -3,10 +3,11 @@
 import contextlib
 import itertools
 import os
+import socket
 import tarfile
 import time
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import pytest
@@ -130,27 +131,67 @@ def test_read_of_spooled_lines_waits_for_their_delivery(here: Here, host: Offlin
 
 
 @pytest.mark.slow
-def test_read_of_spooled_lines_fails_after_the_timeout(here: Here, tmp_path: Path) -> None:
+def test_read_of_spooled_lines_outlasts_the_timeout(here: Here, tmp_path: Path) -> None:
     with logger_host(here, tmp_path / "host", "3s") as host, programs() as start:
         path = delivered_log(host)
-        reader = start(path, os.O_RDONLY)
-        assert reader.ask("os.fstat(fd).st_size") == str(len(LINE))
+        reader, interrupted = start(path, os.O_RDONLY), start(path, os.O_RDONLY)
+        for program in reader, interrupted:
+            assert program.ask("os.fstat(fd).st_size") == str(len(LINE))
         with outage(here.cluster, host.point):
             append_synced(path, LINE)
-            assert reader.ask(f"os.pread(fd, 100, {len(LINE)})") == "EIO"
+            reader.begin(f"os.pread(fd, 100, {len(LINE)})")
+            assert not reader.answered(within=8)
+            assert interrupted.ask("catch(signal.SIGALRM) or signal.alarm(1)") == "0"
+            assert interrupted.ask("os.read(fd, 100) and os.read(fd, 100)") == "EINTR"
+        assert reader.answer() == repr(LINE)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("away", ["chunkserver", None], ids=["chunkservers", "all"])
-def test_tar_has_the_spooled_lines_or_fails(here: Here, tmp_path: Path, away: str | None) -> None:
-    with logger_host(here, tmp_path / "host", "3s") as host, new_log(host) as (log, path):
+def test_tar_has_the_spooled_lines(here: Here, tmp_path: Path, away: str | None) -> None:
+    with logger_host(here, tmp_path / "host", "3s") as host, new_log(host) as (log, path), \
+            ThreadPoolExecutor() as pool:
         with here.cluster.servers_paused(away):
             write_synced(log, LINE)
-            tar = run("tar", "-cf", tmp_path / "tar", "-C", host.point, path.name, check=False)
-    if tar.returncode == 0:
-        with tarfile.open(tmp_path / "tar") as archive:
-            copy = archive.extractfile(path.name)
-            assert copy and copy.read() == LINE
+            tar = pool.submit(run, "tar", "-cf", tmp_path / "tar", "-C", host.point, path.name,
+                              check=False)
+            assert not wait([tar], timeout=8).done
+        assert "zeros" not in tar.result().stderr
+    with tarfile.open(tmp_path / "tar") as archive:
+        copy = archive.extractfile(path.name)
+        assert copy and copy.read() == LINE
+
+
+@pytest.mark.parametrize("flags", [os.O_RDWR, os.O_RDWR | os.O_TRUNC, os.O_RDONLY, os.O_WRONLY])
+def test_create_in_an_outage_needs_no_append_flag(
+    here: Here, host: OfflineHost, flags: int
+) -> None:
+    text = LINE * (flags != os.O_RDONLY)
+    with outage(here.cluster, host.point), opened(host.point / "new", flags | os.O_CREAT) as log:
+        if text:
+            write_synced(log, text)
+    wait_until(lambda: (here.m / "new").read_bytes() == text)
+
+
+def test_download_ends_although_a_writer_has_come(host: OfflineHost) -> None:
+    """socket.sendfile falls back to read(2) only if its first call fails."""
+    path, text = host.point / "app.log", LINE * 1_000_001
+    append_synced(path, text)
+    host.await_drained()
+    sender, receiver = socket.socketpair()
+
+    def send() -> None:
+        with sender, path.open("rb") as file:
+            sender.sendfile(file)
+
+    with receiver, ThreadPoolExecutor() as pool:
+        sent, received = pool.submit(send), bytearray(receiver.recv(1 << 16))
+        with opened(path) as log:
+            os.write(log, LINE)
+            while block := receiver.recv(1 << 20):
+                received += block
+        sent.result()
+    assert bytes(received) in (text, text + LINE)
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""A mount keeps an exclusive flock that its programs take again and again."""
+"""Programs take an exclusive flock again and again, in the cluster or with `local_lock`."""
 
 import contextlib
 import fcntl
@@ -12,7 +12,9 @@ import pytest
 
 from cluster import Cluster
 from harness.here import Here
+from harness.logs import append_synced, contents, rotate
 from harness.offline_host import logger_host
+from harness.outages import outage
 from harness.programs import DONE, programs
 from operations.scrape import metrics
 from tools import wait_until
@@ -55,11 +57,12 @@ def lock_requests(here: Here) -> float:
 
 
 @pytest.mark.parametrize("workers", [1, 4])
-def test_a_line_needs_no_lock_request(here: Here, tmp_path: Path, workers: int) -> None:
-    with logger_host(here, tmp_path) as host, ThreadPoolExecutor(workers) as pool:
+def test_local_lock_needs_no_request(here: Here, tmp_path: Path, workers: int) -> None:
+    with logger_host(here, tmp_path, options=",local_lock") as host, \
+            ThreadPoolExecutor(workers) as pool:
         before = lock_requests(here)
         list(pool.map(count_on, [host.point / "log"] * 400))
-        assert 0 < lock_requests(here) - before < 200  # 800 if the mount did not keep the lock
+        assert lock_requests(here) == before
     assert_counted(here.m / "log", 400)
 
 
@@ -70,7 +73,7 @@ def test_request_that_does_not_block_gets_a_released_lock(here: Here) -> None:
         assert_counted(here.m / f"{number}.log", 4)
 
 
-def test_kept_lock_in_use_keeps_others_out(here: Here) -> None:
+def test_lock_in_use_keeps_others_out(here: Here) -> None:
     for _ in range(3):
         count_on(here.m / "log")
     with programs() as start:
@@ -111,7 +114,10 @@ def test_next_daemon_knows_the_holder(here: Here, tmp_path: Path) -> None:
         wait_until(lambda: other.ask(TRY) == DONE)
 
 
-def test_workers_count_through_restarts_of_the_daemon(here: Here, tmp_path: Path) -> None:
+@pytest.mark.parametrize("options", ["", ",local_lock"])
+def test_workers_count_through_restarts_of_the_daemon(
+    here: Here, tmp_path: Path, options: str
+) -> None:
     is_over = threading.Event()
 
     def work(log: Path) -> int:
@@ -121,7 +127,7 @@ def test_workers_count_through_restarts_of_the_daemon(here: Here, tmp_path: Path
             count += 1
         return count
 
-    with logger_host(here, tmp_path) as host, ThreadPoolExecutor(3) as pool:
+    with logger_host(here, tmp_path, options=options) as host, ThreadPoolExecutor(3) as pool:
         count_on(host.point / "log")
         counts = pool.map(work, [host.point / "log"] * 3)
         try:
@@ -132,5 +138,52 @@ def test_workers_count_through_restarts_of_the_daemon(here: Here, tmp_path: Path
         finally:
             is_over.set()
         total = 1 + sum(counts)
+        host.await_drained()
         count_on(here.m / "log")
     assert_counted(here.m / "log", total + 1)
+
+
+@pytest.mark.parametrize("take", [TRY, "setlk(W)"])
+def test_local_lock_follows_its_log_and_excludes_only_its_host(
+    here: Here, tmp_path: Path, take: str
+) -> None:
+    with logger_host(here, tmp_path, options=",local_lock") as host, programs() as start:
+        holder = start(host.point / "app.log")
+        assert holder.ask(take) == DONE
+        holder.write(b"line\n", sync=True)
+        host.await_drained()
+        rotate(here.cluster, f"{here.name}/app.log", host.point)
+        host.kill_daemon()
+        later = start(host.point / "app.log")
+        assert later.ask(take) == "EAGAIN"
+        assert start(here.m / "app.log").ask(take) == DONE
+        holder.kill()
+        wait_until(lambda: later.ask(take) == DONE)
+
+
+def test_local_lock_works_through_an_outage(here: Here, tmp_path: Path) -> None:
+    names = "known", "new"
+    with logger_host(here, tmp_path, options=",local_lock") as host, programs() as start:
+        count_on(host.point / "known")
+        host.await_drained()
+        with outage(here.cluster, host.point), ThreadPoolExecutor(4) as pool:
+            list(pool.map(count_on, [host.point / name for name in names] * 50))
+            holders = [start(host.point / name, os.O_WRONLY | os.O_APPEND) for name in names]
+            assert [holder.ask(TRY) for holder in holders] == [DONE] * 2
+        host.await_drained()
+        assert [start(host.point / name).ask(TRY) for name in names] == ["EAGAIN"] * 2
+    assert_counted(here.m / "known", 51)
+    assert_counted(here.m / "new", 50)
+
+
+def test_lock_waits_for_a_holder_but_not_for_the_cluster(here: Here, tmp_path: Path) -> None:
+    append_synced(here.m / "log", "line\n")
+    with logger_host(here, tmp_path, "2s") as host, programs() as start:
+        holder, waiter = start(here.m / "log"), start(host.point / "log")
+        assert holder.ask(TRY) == DONE
+        waiter.begin("fcntl.flock(fd, EX)")
+        assert not waiter.answered(within=5)
+        with here.cluster.servers_paused():
+            assert waiter.answer() == "EIO"
+            assert waiter.ask("fcntl.flock(fd, EX)") == "EIO"
+    assert contents(here.m / "log") == [b"line\n"]
