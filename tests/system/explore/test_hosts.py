@@ -16,6 +16,7 @@ from explore.hosts.service import WRITERS
     "lose_acks,revoke,come_back",  # of a guest
     "replace_all_masters,reboot",
     "provision_again,reboot,short_outage,rotate,terminate_in_outage",  # an ordinary day
+    "rotate,flood,scale_in,scale_out,interrupted_import,lose,restore,scale_out",  # autoscaling
 ])
 def test_line_is_delivered_or_its_host_is_named(events: str) -> None:
     with running_fleet() as fleet:

@@ -43,7 +43,7 @@ class Fleet:
             cluster.cli(*rule[1:])
 
     def enrol(self, name: str) -> None:
-        """Creates the identity `name`. Its mount needs `logger`, which `join --mount` would add."""
+        """Creates the identity `name`. Its mount needs the options that `join --mount` adds."""
         self.cluster.join(self.token, name)
 
     @staticmethod
@@ -56,7 +56,8 @@ class Fleet:
     def host(self, name: str, options: str = "rw") -> Iterator[LoggerMount]:
         assert isinstance(self.cluster, Cluster)
         self.enrol(name)
-        with logger_mount(self.cluster, name, identity=name, options=options) as mount:
+        with logger_mount(self.cluster, name, identity=name,
+                          options=f"local_lock,{options}") as mount:
             self.prepare(mount.point)
             yield mount
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from cluster import PATIENCE
+from explore.habits.copiers import copied_and_rotated
 from explore.habits.fleet import EXPIRY_RULE, GUEST_TIMEOUT_SECONDS, ROTATION_RULE, TOP
 from explore.habits.neighbours import copy_with_sendfile, copy_with_splice, steady_writer
 from explore.habits.programs import HABITS
@@ -123,11 +124,12 @@ def long_outage(trial: Trial) -> None:
         wait_until(has_sessions, PATIENCE)
         with trial.fleet.link.cut():
             end = time.monotonic() + GUEST_TIMEOUT_SECONDS + 5
+            begin_copies()
             yield
             wait_until(lambda: time.monotonic() > end and not has_sessions(), PATIENCE,
                        "the sessions have ended")
 
-    with followed(trial):
+    with followed(trial), copied_and_rotated(trial) as begin_copies:
         trial.write_during(obstacle())
         trial.fleet.await_drained()
 

@@ -5,9 +5,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import Cluster
+from cluster import STAGE, Cluster
 from explore.habits.link import Link, in_namespace, running_link
 from harness.logger_mount import LoggerMount, logger_mount
+from tools import run
 
 TOP = "/web"
 SERVICE = 33
@@ -26,12 +27,13 @@ class Fleet:
     host: LoggerMount
     guest: LoggerMount  # it may only append, and its owner is the service's user
     follower: LoggerMount  # its timeout passes many times in a long outage
+    locker: LoggerMount  # with `local_lock`, if the release has that option
     # The oracle reads through a third mount, because a lookup changes what a mount knows.
     observer: Path
 
     @property
-    def mounts(self) -> tuple[LoggerMount, LoggerMount]:
-        return self.host, self.guest
+    def mounts(self) -> tuple[LoggerMount, ...]:
+        return self.host, self.guest, self.locker
 
     def await_drained(self) -> None:
         for mount in self.mounts:
@@ -48,10 +50,13 @@ def running_fleet() -> Iterator[Fleet]:
         cluster.cli(*EXPIRY_RULE)
         rights = ("--directory", TOP, "--rights", "append", "--owner", f"{SERVICE}:{SERVICE}")
         cluster.join(cluster.cli("admin", "invite", "mount", *rights).stdout, "guest")
+        usage = run(STAGE / "sbin" / "mount.appendfs", "--help").stdout
+        local_lock = ",local_lock" * ("local_lock" in usage)
         with in_namespace(link.host_namespace):
-            host, guest, follower = [stack.enter_context(mount) for mount in (
+            host, guest, follower, locker = [stack.enter_context(mount) for mount in (
                 logger_mount(cluster, "host", TOP, options=HOST_OPTIONS),
                 logger_mount(cluster, "guest", identity="guest"),
                 logger_mount(cluster, "follower", TOP, options="timeout=5s"),
+                logger_mount(cluster, "locker", TOP, options=HOST_OPTIONS + local_lock),
             )]
-        yield Fleet(cluster, link, host, guest, follower, cluster.m / TOP[1:])
+        yield Fleet(cluster, link, host, guest, follower, locker, cluster.m / TOP[1:])

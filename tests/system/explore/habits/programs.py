@@ -22,6 +22,7 @@ from typing import NamedTuple
 APPEND = os.O_WRONLY | os.O_APPEND | os.O_CREAT
 REDIRECT = os.O_WRONLY | os.O_TRUNC | os.O_CREAT
 APPEND_AND_READ = os.O_RDWR | os.O_APPEND | os.O_CREAT
+REDIRECT_AND_READ = os.O_RDWR | os.O_TRUNC | os.O_CREAT
 RWF_NOAPPEND = 0x20
 MAX_ATOMIC_BYTES = (1 << 20) - 4096
 LINES_PER_ROUND = 4
@@ -81,6 +82,7 @@ class Habit(NamedTuple):
     has_directory: bool = False  # its path is a directory, in which it creates logs
     renames: bool = False  # its logs, which a guest may not do
     is_alone_on_host: bool = False  # no other program on its mount writes the shared log
+    has_local_locks: bool = False  # it runs on the mount with `local_lock`, which is not a guest
 
 
 HABITS: dict[str, Habit] = {}
@@ -220,6 +222,28 @@ def lock(log: Log) -> None:
             log.note("a second lock", "granted")
         fcntl.flock(descriptor, fcntl.LOCK_UN)
     os.close(descriptor)
+
+
+@habit(closes_log=True, has_local_locks=True)
+def lock_each_line(log: Log) -> None:
+    """Like PHP's LOCK_EX."""
+    for line in log.lines():
+        descriptor = log.open(APPEND)
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        with open(log.path, "ab") as later, contextlib.suppress(BlockingIOError):
+            fcntl.flock(later, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            log.note("a second lock", "granted")
+        log.write(descriptor, line)
+        os.close(descriptor)
+
+
+@habit(has_directory=True, closes_log=True)
+def w_plus_per_run(log: Log) -> None:
+    """Like fopen with "w+"."""
+    for lines in log.rounds():
+        descriptor = os.open(f"{log.path}/run{log.round}.log", REDIRECT_AND_READ, 0o644)
+        log.write(descriptor, b"".join(lines))
+        os.close(descriptor)
 
 
 @habit()

@@ -83,13 +83,15 @@ def create_writers(fleet: Fleet, local: Path, habits: list[str], variant: int) -
     for place in (directory, local):
         place.chmod(0o755)
     for habit, (number, user) in itertools.product(habits, enumerate(USERS)):
-        if (user == "guest" and HABITS[habit].renames
+        if (user == "guest" and (HABITS[habit].renames or HABITS[habit].has_local_locks)
                 or user == "service" and HABITS[habit].is_alone_on_host):
             continue
         name = f"{habit}.log" if HABITS[habit].is_shared else f"{habit}-{user}.log"
         for place in (directory, local):
             create_log(place / name, habit, USERS[user][1])
         mount = fleet.guest if user == "guest" else fleet.host
+        if HABITS[habit].has_local_locks:
+            mount = fleet.locker
         is_quiet = (list(HABITS).index(habit) + variant) % len(USERS) == number
         local_log = local / name
         if HABITS[habit].is_shared:  # in one local file, blocks would tear each other's lines

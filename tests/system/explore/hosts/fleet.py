@@ -3,15 +3,17 @@
 import contextlib
 import functools
 import itertools
+import shutil
 import signal
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 from chaos.hosts import MASTER_PORT, Hosts
-from cluster import PATIENCE, STAGE
+from cluster import APPENDFS, PATIENCE, STAGE, environment, mounts_below
 from explore.habits.fleet import EXPIRY_RULE, ROTATION_RULE, TOP
-from tools import wait_until
+from harness.master_data import master
+from tools import run, wait_until
 
 CHUNK_BYTES = 2 << 20
 SILENCE_SECONDS = 5  # after which the leader reports a host
@@ -23,6 +25,7 @@ class Site(Hosts):
     def __init__(self) -> None:
         super().__init__(3, 1, CHUNK_BYTES, masters=3, closed=True,
                          variables={"APPENDFS_SESSION_TIMEOUT": str(SILENCE_SECONDS)})
+        self.token_options: tuple[str, ...] = ()
         self._master_numbers = itertools.count(len(self.masters) + 1)
 
     @property
@@ -35,7 +38,7 @@ class Site(Hosts):
     @functools.cached_property
     def group_token(self) -> str:
         return self.invite("mount", "--directory", TOP, "--per-host", "--rights", "append",
-                           "--uses", "100")
+                           "--uses", "100", *self.token_options)
 
     def await_masters(self) -> None:
         wait_until(lambda: self.all_masters_vote(3) and self.leader(), PATIENCE, "3 masters vote")
@@ -68,6 +71,43 @@ class Site(Hosts):
         self.network.unplug(old)
         self.kill(old)
         return address
+
+    def restore(self, backup: Path, saved: Path) -> None:
+        """Follows docs/operations/backup-restore.md, except for the hosts."""
+        def invite(*terms: str) -> str:
+            return wait_until(lambda: run(APPENDFS, "admin", "invite", *terms, env=local).stdout)
+
+        def start_with_token(name: str, role: str) -> None:
+            self.hosts[name].variables = {"APPENDFS_JOIN": invite(role).strip().partition("=")[2]}
+            self.start(name)
+
+        first, (observer,) = self.hosts[self.masters[0]], self.mounts
+        local = environment(APPENDFS_MASTER=f"unix:{first.place}/admin.sock")
+        self.signal(observer, signal.SIGTERM)
+        self.wait_ended(observer)
+        for name in self.masters:
+            self.kill(name)
+            shutil.rmtree(self.hosts[name].place)
+        master("--data-dir", first.place, "--restore", backup)
+        self.start(first.name)
+        self.join(invite("operator"))
+        for name in self.servers:
+            self.kill(name)
+            start_with_token(name, "server")
+        wait_until(lambda: self.admin_status()["servers_alive"] == len(self.servers), PATIENCE)
+        wait_until(lambda: self.cli("admin", "restored", "--save-to", saved), PATIENCE)
+        self.kill(first.name)
+        master("--data-dir", first.place, "--forget-unknown")
+        self.start(first.name)
+        for name in self.masters[1:]:
+            start_with_token(name, "master")
+        self.await_masters()
+        self.join(invite("mount"), observer)
+        self.start(observer)
+        wait_until(lambda: mounts_below(self.observer), PATIENCE)
+        for verb in "rotate", "expire":
+            self.cli(verb, "--resume")
+        del self.group_token
 
 
 @dataclass

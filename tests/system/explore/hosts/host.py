@@ -15,7 +15,7 @@ from explore.hosts.fleet import Site
 from explore.hosts.oracle import Account, Standing
 from explore.hosts.service import Service
 from explore.storms.oracle import Ledger
-from tools import DIES_WITH_US, run, wait_until
+from tools import DIES_WITH_US, daemon, run, wait_until
 
 GUESTS = ("web2", "web5")  # restricted clients, as in docs/operations/autoscaling.md
 
@@ -63,6 +63,13 @@ class Host:
         result = self.cli("join", "--json", input=token)
         assert result.returncode == 0, f"{self.name} cannot join: {result.stderr}"
         self.identity, self.is_revoked = json.loads(result.stdout)["name"], False
+
+    def interrupt_import(self, data: bytes) -> None:
+        """The pipe holds far less than `data`, so the copy has begun when it is killed."""
+        with daemon(*self._enter, APPENDFS, "put", "-", "/import.log", env=self._environment,
+                    stdin=subprocess.PIPE, stop_signal=signal.SIGKILL) as put:
+            put.stdin.write(data)
+            put.stdin.flush()
 
     def has_saved(self, master: str) -> bool:
         return any(master in file.read_text() for file in self._disk.glob("etc/identities/*.pem"))

@@ -5,6 +5,7 @@ import random
 import subprocess
 
 from explore.campaign import Events, Suite
+from explore.hosts.autoscaling import DAYS, prepare_group
 from explore.hosts.events import EVENTS, ORDINARY, come_back
 from explore.hosts.fleet import Fleet, running_fleet
 from explore.hosts.remedies import follow_status, terminate_host
@@ -12,6 +13,8 @@ from explore.hosts.service import WRITERS
 from explore.hosts.trial import Trial
 
 HOSTS = 3
+MONTH = 30
+ONLY_IN_GROUP = {*DAYS, "restore"} - set(ORDINARY)
 
 
 def draw_events(seed: int) -> Events:
@@ -19,12 +22,19 @@ def draw_events(seed: int) -> Events:
     draw = random.Random(f"hosts {seed}")
     if seed % 3 == 0:
         return tuple(draw.choices(ORDINARY, k=draw.randint(5, 8)))
-    events = draw.choices([*EVENTS, "come_back", "rotate"], k=draw.randint(4, 7))
+    if seed % 6 == 1:
+        days = draw.choices(DAYS, k=MONTH - 1)
+        days.insert(draw.randrange(MONTH), "restore")
+        return tuple(days)
+    names = [name for name in EVENTS if name not in ONLY_IN_GROUP]
+    events = draw.choices([*names, "come_back", "rotate"], k=draw.randint(4, 7))
     events.insert(draw.randrange(3), draw.choice(("lose_acks", "lose_acks", "power_off")))
     return tuple(events)
 
 
 def run_events(trial: Trial, events: Events) -> None:
+    if ONLY_IN_GROUP.intersection(events):
+        prepare_group(trial)
     for _ in range(HOSTS):
         trial.install()
     trial.check_round()
@@ -49,7 +59,7 @@ def run_events(trial: Trial, events: Events) -> None:
 def run_sequence(fleet: Fleet, events: Events, writers: list[str]) -> list[str]:
     """Returns the first broken promise. The fleet must be new; the events decide all choices."""
     draw = random.Random(",".join(events))
-    is_ordinary = set(events) <= set(ORDINARY)
+    is_ordinary = set(events) <= {*ORDINARY, *ONLY_IN_GROUP}
     with contextlib.closing(Trial(fleet.cluster, writers, draw, is_ordinary)) as trial:
         try:
             run_events(trial, events)

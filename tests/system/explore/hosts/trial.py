@@ -33,7 +33,8 @@ class Trial:
     @property
     def logs(self) -> list[Path]:
         top = self.site.observer / TOP[1:]
-        directories = [top / host.identity for host in self.hosts] if self.is_ordinary else [top]
+        directories = sorted({top / host.identity for host in self.hosts})
+        directories = directories if self.is_ordinary else [top]
         return [directory / f"{writer}.log" for directory in directories for writer in self.writers]
 
     @property
@@ -80,6 +81,13 @@ class Trial:
         current = log.read_bytes() if log.exists() else b""
         assert files == rotated_files(log), "the log was rotated meanwhile"
         return b"".join([*known.values(), current])
+
+    def keep_logs_of(self, host: Host) -> list[bytes]:
+        """Remembers and returns the bytes of its current logs, which a restore will not have."""
+        logs = [log for log in self.logs if log.parent.name == host.identity]
+        for log in logs:
+            self._rotated[log][0] = log.read_bytes()
+        return [self._rotated[log][0] for log in logs]
 
     def spools(self, *states: str) -> list[dict[str, Any]]:
         spools = self.site.json("admin", "sessions", "--spools")
