@@ -206,6 +206,7 @@ open one, or N chunkservers with three.
   follow       tail -F on 1,000 and 10,000 logs: threads, memory, requests and delay
   grep         a search for many fixed strings, beside GNU grep
   healing      re-replication after the loss of a chunkserver
+  host-rules   the leader's time and memory for a size limit on 1,000 and 10,000 hosts
   inotify      the delay and the cost of inotify events across mounts
   keeper       small writes on mounts with and without a keeper
   log-handler  appendfs.LogHandler beside logging.FileHandler
@@ -218,6 +219,7 @@ open one, or N chunkservers with three.
   search       searches of 1 GB from 150 hosts, beside ripgrep and VictoriaLogs if they are in PATH
   spool        logging to a mount with a spool while the cluster is down
   stalls       the pause of a writer when a chunkserver or its disk fails
+  steady       the cost of 1, 8 and 30 hosts that each log 100 lines a second, beside rsyslog
   storm        a quiet writer's fsync beside a log storm, on the same mount and on another
   stream       a large stream over links of limited speed
   tails        appends to a very large file, to slow logs, and after all servers were killed
