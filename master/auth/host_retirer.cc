@@ -19,7 +19,7 @@ namespace {
 // A failover or a restart delays a retirement by at most this much.
 constexpr Duration kSaveHostClockEvery = std::chrono::minutes(1);
 constexpr int kMaxHostsPerOperation = 100;
-// Each examination reads all identities and sessions, and must take little of a core.
+// Each examination reads those hosts and all sessions, and must take little of a core.
 constexpr int kRetirerRestFactor = 500;
 
 }  // namespace
@@ -36,8 +36,10 @@ void HostRetirer::Tick() {
 }
 
 absl::Status HostRetirer::Examine() {
+  const std::vector<uint64_t> numbers = log_.index().retiring();
+  if (numbers.empty()) return absl::OkStatus();
   const std::unique_ptr<KeyValueReader> tables = log_.Snapshot();
-  APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords hosts, ReadIdentities(*tables));
+  APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords hosts, ReadIdentities(*tables, numbers));
   APPENDFS_ASSIGN_OR_RETURN(const auto active, ReadActiveHosts(*tables));
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t clock_ms, ReadHostClock(*tables));
   const auto passed = std::chrono::duration_cast<std::chrono::milliseconds>(

@@ -15,6 +15,7 @@ void IdentityIndex::Contents::Add(uint64_t number, const v1::IdentityRecord& ide
   if (identity.ended() || !valid.emplace(number, identity.key_floor()).second) return;
   names.insert(identity.name());
   if (StoresClusterData(identity.role())) servers.push_back(number);
+  if (identity.retire_after_ms() != 0) retiring.push_back(number);
 }
 
 absl::Status IdentityIndex::Rebuild(const KeyValueReader& tables,
@@ -61,6 +62,11 @@ uint64_t IdentityIndex::KeyFloorOf(uint64_t number) const {
 std::vector<uint64_t> IdentityIndex::servers() const {
   absl::MutexLock lock(&mutex_);
   return contents_.servers;
+}
+
+std::vector<uint64_t> IdentityIndex::retiring() const {
+  absl::MutexLock lock(&mutex_);
+  return contents_.retiring;
 }
 
 absl::Status IdentityIndex::CheckNameIsFree(const std::string& name) const {

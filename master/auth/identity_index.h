@@ -31,6 +31,8 @@ class IdentityIndex {
   uint64_t KeyFloorOf(uint64_t number) const;
   // Returns the numbers of the valid masters and chunkservers.
   std::vector<uint64_t> servers() const;
+  // Returns the numbers of the valid hosts that retire by themselves.
+  std::vector<uint64_t> retiring() const;
   // Returns ENTRY_EXISTS if a valid identity has this name.
   absl::Status CheckNameIsFree(const std::string& name) const;
 
@@ -47,7 +49,7 @@ class IdentityIndex {
     uint64_t below = 1;                             // all identities with lower numbers are indexed
     absl::flat_hash_map<uint64_t, uint64_t> valid;  // the key floors, by identity
     absl::flat_hash_set<std::string> names;         // of valid identities
-    std::vector<uint64_t> servers;
+    std::vector<uint64_t> servers, retiring;
     absl::flat_hash_map<size_t, uint64_t> by_key;  // by the hash of the public key and the secret
     // Where the search for a free name continues. All hosts from one image may have the same name.
     absl::flat_hash_map<std::string, int> last_suffix;
