@@ -136,9 +136,10 @@ absl::StatusOr<Joined> JoinByInvitation(const Context& context, const JoinArgume
                                            can.message()));
   APPENDFS_ASSIGN_OR_RETURN(StoredIdentity stored, Join(line, plan.name, options.timeout));
   if (!plan.mount_point.empty())
-    context.Warn(StrCat("if the new identity has another directory, ", plan.mount_point,
-                        " delivers nothing until it is mounted again, and its waiting lines then "
-                        "go to the spool's refused/: check 'appendfs mounts'"));
+    context.Warn(
+        StrCat("if the new identity has another directory, ", plan.mount_point,
+               " may deliver nothing until it is mounted again, and the waiting lines of its "
+               "open logs go to the spool's refused/: check 'appendfs mount-stats'"));
   WarnOfEarlierIdentity(context, stored.identity->subject());
   std::string masters = stored.masters;
   AddMasters(LocalNames(masters), stored);

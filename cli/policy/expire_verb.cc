@@ -247,7 +247,9 @@ absl::StatusOr<ExitCode> Expire(const MasterAdminClient& master, const ExpireArg
       absl::StatusOr<v1::SetExpiryResponse> due = with_long_timeout.Call(request);
       if (due.ok() && inherited)
         WarnOfHiddenLimits(context, "expire", directory, inherited->path(),
-                           HiddenExpiryOptions(*inherited, arguments));
+                           HiddenExpiryOptions(*inherited, arguments),
+                           {{"--after", arguments.after},
+                            {arguments.each ? "--each --above" : "--above", arguments.above}});
       if (due.ok() && !due->applied() && !arguments.dry_run && !output.json && IsInteractive()) {
         PrintDueFiles(*due, output);
         APPENDFS_RETURN_IF_ERROR(

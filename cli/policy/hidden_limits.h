@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 #include <type_traits>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_join.h"
@@ -51,15 +52,20 @@ inline std::string SizeArgument(uint64_t bytes) {
   return StrCat(bytes, units.substr(0, 1));
 }
 
-// `options` are those of `verb` that would keep the limits of the rule of `ancestor`.
+// `options` are those of `verb` that would keep the limits of the rule of `ancestor`. The printed
+// command repeats the `given` ones that have a value, because this one may not have been applied.
 inline void WarnOfHiddenLimits(const Context& context, std::string_view verb,
                                const std::string& path, const std::string& ancestor,
-                               const std::vector<std::string>& options) {
+                               const std::vector<std::string>& options,
+                               const std::vector<std::pair<std::string, std::string>>& given) {
   if (options.empty()) return;
   const std::string all = absl::StrJoin(options, " ");
+  std::string command = StrCat("appendfs ", verb, " ", ShellArgument(path));
+  for (const auto& [option, value] : given)
+    if (!value.empty()) command += StrCat(" ", option, " ", ShellArgument(value));
   context.Warn(StrCat("a rule for ", PrintableName(path), " replaces the whole rule of ",
                       PrintableName(ancestor), " there, including ", all,
-                      "; to keep that, run: appendfs ", verb, " ", ShellArgument(path), " ", all));
+                      "; to keep that, run: ", command, " ", all));
 }
 
 }  // namespace appendfs::cli

@@ -122,6 +122,13 @@ void WarnOfQuotasBelowExpiry(const MasterAdminClient& master, const std::string&
                                  : rule.above_bytes();
       kept += std::min(std::max(limit, rule.each_bytes()), UINT64_MAX - kept);
     }
+    const auto& all = rules->directories();
+    const auto of = [&all](const std::string& path) {
+      return std::ranges::find(all, path, &v1::ExpiryInfo::path);
+    };
+    if (const auto above = of(Split(quota.path()).parent);
+        above != all.end() && of(quota.path()) == all.end())
+      kept += std::min(above->each_bytes(), UINT64_MAX - kept);
     if (quota.max_bytes() != 0 && kept >= quota.max_bytes())
       context.Warn(StrCat(
           "the quota of ", PrintableName(quota.path()), " (", BytesWithUnit(quota.max_bytes()),

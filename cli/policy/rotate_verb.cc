@@ -233,9 +233,12 @@ absl::StatusOr<ExitCode> Rotate(const MasterAdminClient& master, const RotateArg
                                                    ": rules are set on directories; use --match "
                                                    "for some of their files, or --now for one"));
       if (!change.ok()) return WithPath(directory, change.status());
+      std::vector<std::pair<std::string, std::string>> given = {{"--every", arguments.every},
+                                                                {"--above", arguments.above}};
+      for (const std::string& pattern : arguments.match) given.emplace_back("--match", pattern);
       if (inherited)
         WarnOfHiddenLimits(context, "rotate", directory, inherited->path(),
-                           HiddenRotationOptions(*inherited, arguments));
+                           HiddenRotationOptions(*inherited, arguments), given);
       needs_confirmation |= !change->applied() && !arguments.dry_run;
       Json& json = changes.emplace_back(Json{
           {"applied", change->applied()}, {"older_clients", NamesToJson(change->older_clients())}});

@@ -17,6 +17,7 @@
 namespace appendfs {
 namespace {
 
+constexpr uint64_t kEmptyHostSecondsWithoutAge = 30 * 24 * 3600;
 constexpr size_t kMaxGrowingFiles = 10'000;
 constexpr int kRotatedPerStep = 128;
 
@@ -61,8 +62,10 @@ absl::Status ExpiryScan::AddIfEmptied(const v1::InodeRecord& directory) {
   APPENDFS_ASSIGN_OR_RETURN(const EmptiedHostDirectory emptied,
                             ListEmptiedHostDirectory(*tables_, directory));
   // After a restore or a CA rotation, every host counts as retired until it joins again.
-  const auto is_old = [this](const EmptyDirectory& one) {
-    return IsAgeExceeded(one.changed_ns, rule_.rule, options_.time_ns);
+  v1::ExpiryRule wait = rule_.rule;
+  if (wait.after_seconds() == 0) wait.set_after_seconds(kEmptyHostSecondsWithoutAge);
+  const auto is_old = [&](const EmptyDirectory& one) {
+    return IsAgeExceeded(one.changed_ns, wait, options_.time_ns);
   };
   if (emptied.host_has_left || std::ranges::all_of(emptied.tree, is_old))
     plan_.emptied.insert(plan_.emptied.end(), emptied.tree.begin(), emptied.tree.end());

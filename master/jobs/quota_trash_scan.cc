@@ -20,7 +20,8 @@ constexpr Duration kQuotaRescanInterval = std::chrono::minutes(1);
 
 uint64_t BytesToFree(const v1::QuotaRecord& policy) {
   const uint64_t quota = policy.max_bytes();
-  if (policy.removed() || quota == 0 || policy.expiry().above_bytes() == 0) return 0;
+  const bool has_limit = policy.expiry().above_bytes() != 0 || policy.expiry().each_bytes() != 0;
+  if (policy.removed() || quota == 0 || !has_limit) return 0;
   return policy.used_bytes() - std::min(policy.used_bytes(), quota - quota / 20);
 }
 

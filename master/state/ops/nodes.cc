@@ -163,8 +163,6 @@ absl::Status ApplyLink(const v1::LinkRequest& request, Operation& operation) {
   if (existing)
     return MakeError(v1::ENTRY_EXISTS,
                      StrCat("'", request.name(), "' in inode ", parent, ": file exists"));
-  APPENDFS_RETURN_IF_ERROR(CheckSameGuests(tables, record.quota(), QuotaBelow(directory)));
-  APPENDFS_RETURN_IF_ERROR(CheckMayLink(tables, record.quota(), QuotaBelow(directory)));
 
   if (record.unnamed()) {
     // A rule that was set during the upload has not found the file.
@@ -172,6 +170,9 @@ absl::Status ApplyLink(const v1::LinkRequest& request, Operation& operation) {
     tables.Delete(Table::kOrphans, layout::IdKey(inode));
     record.clear_unnamed();
     record.clear_unfinished_name();
+  } else {
+    APPENDFS_RETURN_IF_ERROR(CheckSameGuests(tables, record.quota(), QuotaBelow(directory)));
+    APPENDFS_RETURN_IF_ERROR(CheckMayLink(tables, record.quota(), QuotaBelow(directory)));
   }
   record.set_directory(parent.value());
   attributes.set_nlink(attributes.nlink() + 1);

@@ -53,3 +53,16 @@ def test_append_warns_that_it_cannot_keep_the_date(cluster: Cluster, tmp_path: P
         assert ("counts as written now" in said) == (lines == 2)
     assert cluster.cli("cat", "/hosts/web1/grown.log").stdout == "line\n" * 2
     cluster.cli("rm", "/hosts/web1/grown.log")
+
+
+def test_copy_survives_a_new_retention_rule(cluster: Cluster) -> None:
+    cluster.cli("mkdir", "/kept")
+    chunks, variables = cluster.admin_status()["chunks"], on_host(cluster) | cluster.identity()
+    with daemon(APPENDFS, "put", "-", "/kept/log", env=variables, stdin=subprocess.PIPE) as put:
+        put.stdin.write(b"line\n" * CHUNK_BYTES)
+        put.stdin.flush()
+        wait_until(lambda: cluster.admin_status()["chunks"] > chunks + 1)
+        cluster.cli("retain", "/kept", "1h", "--yes")
+        put.stdin.close()
+        assert put.wait(PATIENCE) == 0
+    assert cluster.cli("rm", "/kept/log", check=False).returncode

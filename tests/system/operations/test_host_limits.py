@@ -1,11 +1,12 @@
 """A size limit for each host, and rules that hide a part of an inherited one."""
 
 import shlex
+from collections.abc import Callable
 from typing import Any
 
 import pytest
 
-from cluster import PATIENCE
+from cluster import PATIENCE, Cluster
 from harness.here import Here
 from tools import wait_until
 
@@ -57,10 +58,34 @@ def test_nearer_rule_prints_the_command_that_keeps_the_inherited_limit(
     host = f"{here.name}/web 1"
     here.cluster.cli("mkdir", host)
     here.cluster.cli(verb, here.name, *inherited.split())
+    preview = here.cluster.cli(verb, host, "--above", "10G", "--dry-run").stderr
     warning = here.cluster.cli(verb, host, "--above", "10G").stderr
+    assert preview == warning and "--above 10G" in warning
     assert rule_of(here, verb, host)[field] == 0
     here.cluster.cli(*shlex.split(warning.rpartition("appendfs ")[2]))
     rule = rule_of(here, verb, host)
     assert (rule[field], rule["above_bytes"]) == (value, 10 << 30)
     for path in host, here.name:
         here.cluster.cli(verb, path, "--lift", *["--yes"] * (verb == "expire"))
+
+
+def test_quota_of_one_host_warns_of_the_limit_for_each(here: Here) -> None:
+    host = f"{here.name}/web1"
+    here.cluster.cli("mkdir", host)
+    here.cluster.cli("expire", here.name, "--above", "4M", "--each")
+    assert "can stop appends" in here.cluster.cli("quota", "set", host, "--bytes", "4M").stderr
+    assert not here.cluster.cli("quota", "set", host, "--bytes", "5M").stderr
+    here.cluster.cli("quota", "rm", host)
+    here.cluster.cli("expire", here.name, "--lift", "--yes")
+
+
+def test_trash_gives_way_at_a_quota(make_cluster: Callable[..., Cluster]) -> None:
+    cluster = make_cluster(mounts=0, closed=False)
+    for command in ("mkdir -p /hosts/web1", "trash keep 7d", "quota set /hosts --bytes 400K",
+                    "expire /hosts --above 200K --each"):
+        cluster.cli(*command.split())
+    for _ in range(4):
+        cluster.cli("put", "-", "/hosts/web1/old", input=KIB * 99)
+        cluster.cli("seal", "/hosts/web1/old")
+        cluster.cli("rm", "/hosts/web1/old")
+    wait_until(lambda: len(cluster.json("trash", "ls")["files"]) < 4, PATIENCE)
