@@ -19,7 +19,7 @@ struct WriteContext {
   // The write returns early, because File::SecuredRoom allows it. Zeros for a gap and unfinished
   // lines are queued despite any warning, and must not get past a quota.
   bool relies_on_room = false;
-  bool is_unlocked = false;  // the writer has taken no lock through its descriptor
+  bool is_unlocked = false;  // the writer holds no lock through its descriptor
 
   // Returns the context that File::AppendAsync documents for the calling thread.
   static WriteContext OfLibraryCall() {

@@ -189,6 +189,13 @@ void FileHandle::TrackLock(const FileLock& lock) {
     journal()->SaveLockOwners(lock_owners_);
 }
 
+void FileHandle::OnUnlock(const FileLock& lock) {
+  absl::MutexLock locked(&locks_mutex_);
+  const bool is_whole = lock.span.first == 0 && lock.span.last == LockSpan().last;
+  if (is_whole && lock_owners_.size() == lock_owners_.count({lock.whole_file, lock.owner}))
+    has_locked_ = false;
+}
+
 void FileHandle::ForgetRecordLocks(uint64_t owner) {
   absl::MutexLock locked(&locks_mutex_);
   if (lock_owners_.erase({/*whole_file=*/false, owner}) > 0 && journal())

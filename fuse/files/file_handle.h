@@ -162,6 +162,8 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   void SetLockTarget(InodeId inode) { lock_target_ = inode; }
   // Records that the lock's owner may hold a lock that must be released with the handle.
   void TrackLock(const FileLock& lock);
+  // After the release of the handle's only lock, no lock guards what is written through it.
+  void OnUnlock(const FileLock& lock);
   // Called when a process closes the file, which releases its record locks. Locks that it takes
   // later through other handles must not be released with this one.
   void ForgetRecordLocks(uint64_t owner);

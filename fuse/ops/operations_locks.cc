@@ -81,6 +81,7 @@ void GetLock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock*
 void Unlock(fuse_req_t request, FileHandle& handle, const FileLock& lock) {
   handle.QueueRemainder();
   QueueSyncedLinesOfCaller(StateOf(request));
+  handle.OnUnlock(lock);
   StateOf(request).WaitToUnlock(handle.file(), DurabilityLevel::kOnServers, /*killed=*/false);
   StateOf(request).locks().Unlock(
       lock, [reply = DeferredReply(request)](const absl::StatusOr<LockOutcome>& outcome) {

@@ -12,8 +12,9 @@ from pathlib import Path
 import pytest
 
 from cluster import STAGE, Cluster, environment
-from harness.logs import APPEND, opened
-from harness.processes import pause
+from harness.logs import APPEND, opened, write_synced
+from harness.processes import pause, paused
+from harness.programs import DONE, programs
 from tools import daemon, run, wait_until
 
 # Forwards connections to the port in its argument, and prints its own port.
@@ -73,6 +74,28 @@ def test_holder_without_a_master_cannot_append_behind_the_next(cluster: Cluster)
                 os.close(former)
             cluster.cli("umount", point)
     assert (cluster.m / "log").read_bytes() == b"old\nnew\n"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("has_locked", [False, True])
+def test_line_without_the_lock_is_never_refused(cluster: Cluster, has_locked: bool) -> None:
+    name, port = f"shared-{has_locked}", cluster.master.rsplit(":", 1)[1]
+    (point := cluster.dir / "mnt" / name).mkdir()
+    with daemon(sys.executable, "-c", RELAY, port, stdout=subprocess.PIPE, text=True) as relay, \
+            programs() as start:
+        run(STAGE / "sbin/mount.appendfs", f"127.0.0.1:{int(relay.stdout.readline())}", point, "-o",
+            f"logger,spool={cluster.dir}/spool-{name}", env=environment())
+        service, holder = start(point / name, APPEND), start(point / name, APPEND)
+        if has_locked:
+            assert service.ask("fcntl.flock(fd, EX) or fcntl.flock(fd, UN)") == DONE
+        assert holder.ask("fcntl.flock(fd, EX)") == DONE
+        holder.write(b"holder\n", sync=True)
+        with paused(relay.pid), opened(cluster.m / name) as successor:
+            wait_until(lambda: try_lock(successor))
+            write_synced(successor, b"successor\n")
+            service.write(b"service\n", sync=True)
+        wait_until(lambda: (cluster.m / name).read_text() == "holder\nsuccessor\nservice\n")
+    cluster.cli("umount", point)
 
 
 def test_lock_stays_until_the_spool_has_delivered(cluster: Cluster, tmp_path: Path) -> None:
