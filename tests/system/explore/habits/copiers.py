@@ -9,7 +9,8 @@ from explore.habits.trial import Trial
 from harness.logs import append_synced, opened, write_synced
 from tools import daemon, run, wait_until
 
-FIRST, SECOND, THIRD = b"first\n" * 1000, b"second\n" * 1000, b"third\n"
+# They are short, because a shell reads one byte at a time, and the cluster may be distant.
+FIRST, SECOND, THIRD = b"first\n" * 10, b"second\n" * 10, b"third\n"
 COPIERS = {
     "rsync": 'rsync -a --append "$0" "$1"',
     "a shell loop": 'while read -r line; do echo "$line"; done < "$0" > "$1"',

@@ -8,7 +8,6 @@ from pathlib import Path
 from cluster import STAGE, Cluster
 from explore.habits.link import Link, in_namespace, running_link
 from harness.logger_mount import LoggerMount, logger_mount
-from tools import run
 
 TOP = "/web"
 SERVICE = 33
@@ -50,8 +49,8 @@ def running_fleet() -> Iterator[Fleet]:
         cluster.cli(*EXPIRY_RULE)
         rights = ("--directory", TOP, "--rights", "append", "--owner", f"{SERVICE}:{SERVICE}")
         cluster.join(cluster.cli("admin", "invite", "mount", *rights).stdout, "guest")
-        usage = run(STAGE / "sbin" / "mount.appendfs", "--help").stdout
-        local_lock = ",local_lock" * ("local_lock" in usage)
+        program = (STAGE / "sbin" / "mount.appendfs").read_bytes()
+        local_lock = ",local_lock" * (b"local_lock\0" in program)
         with in_namespace(link.host_namespace):
             host, guest, follower, locker = [stack.enter_context(mount) for mount in (
                 logger_mount(cluster, "host", TOP, options=HOST_OPTIONS),
