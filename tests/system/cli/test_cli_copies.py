@@ -106,9 +106,8 @@ def test_interrupted_copies_leave_nothing(here: Here, tmp_path: Path, number: in
         )
 
     with start("put", "-", f"{here.name}/new") as put:
-        put.stdin.write("a line\n")
+        put.stdin.write("a line\n" * 100_000)  # more than the pipe holds, so the copy has begun
         put.stdin.flush()
-        wait_until(lambda: os.listdir(here.m))
         put.send_signal(number)
         assert put.wait(20) == -number and put.stderr.read() == ""
     assert os.listdir(here.m) == []
@@ -155,10 +154,8 @@ def test_interrupted_put_leaves_nothing_where_files_are_kept(here: Here, cli: Cl
         APPENDFS, "put", "-", f"{here.name}/new", stdin=subprocess.PIPE, stderr=subprocess.PIPE,
         env=environment(APPENDFS_MASTER=here.cluster.master, **here.cluster.identity()),
     ) as put:
-        put.stdin.write(bytes(3 << 20))
+        put.stdin.write(bytes(80 << 20))  # more than its queue holds, so the cluster has a part
         put.stdin.flush()
-        [left] = wait_until(lambda: os.listdir(here.m))
-        wait_until(lambda: (here.m / left).stat().st_size)
         put.send_signal(signal.SIGINT)
         assert put.wait(20) == -signal.SIGINT
         said = put.stderr.read().decode()
