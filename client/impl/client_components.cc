@@ -364,6 +364,10 @@ void ClientComponents::AfterDelivery(InodeId log, absl::AnyInvocable<void() &&> 
     if (--join->left == 0) std::exchange(join->then, nullptr)();
   };
   const std::shared_ptr<Appender> own = registry_.Find(log);
+  // A lock may stand for other files, whose lines must not wait for the interval.
+  if (options_.message_interval.count() > 0)
+    for (const std::shared_ptr<Appender>& other : registry_.All())
+      if (other != own && other->queued_bytes() > 0) other->Flush([] {});
   if (has_spool() && !spool_->spool().empty()) {
     for (const std::shared_ptr<Appender>& other : registry_.All()) {
       if (other == own || other->spooled_bytes() == 0) continue;
