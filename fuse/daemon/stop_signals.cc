@@ -17,7 +17,7 @@ StopSignals::~StopSignals() {
     absl::MutexLock lock(&mutex_);
     done_ = true;
   }
-  pthread_kill(thread_.native_handle(), SIGTERM);  // ends its wait
+  pthread_kill(thread_.native_handle(), SIGHUP);  // ends its wait
   thread_.join();
 }
 

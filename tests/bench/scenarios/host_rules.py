@@ -32,8 +32,9 @@ def measure(hosts: int) -> None:
             cpu = cpu_seconds(master)
             time.sleep(IDLE_SECONDS)
             share = (cpu_seconds(master) - cpu) / IDLE_SECONDS
+            grown = (memory_kib(master) - memory) / 1024
             print(f"{hosts:6} hosts, {name:15} a scan takes {scans[-1]:.2f} s of CPU; the master "
-                  f"uses {share:.1%} of a core, and {(memory_kib(master) - memory) / 1024:+.1f} MiB")
+                  f"uses {share:.1%} of a core, and {grown:+.1f} MiB")
         print(f"{hosts:6} hosts, ratio of the scans {scans[1] / scans[0]:.2f}", flush=True)
 
 

@@ -153,8 +153,8 @@ def main() -> None:
         print(f"{f'for each of {hosts} hosts':36} AppendFS  rsyslog  ratio")
         for name, value in ours.items():
             ratio = value / theirs[name] if theirs[name] > 0 else float("nan")
-            print(f"  {name:34} {value:8.2f} {theirs[name]:8.2f} {ratio:6.2f}".replace("nan", "  -"),
-                  flush=True)
+            row = f"  {name:34} {value:8.2f} {theirs[name]:8.2f} {ratio:6.2f}"
+            print(row.replace("nan", "  -"), flush=True)
     with readme_fleet(masters=3) as (cluster, fleet), fleet.host("web1") as host:
         ratios = sorted(large_writes(cluster, host.point / f"{turn}")
                         / large_writes(cluster, cluster.m / f"{turn}") for turn in range(3))
