@@ -88,7 +88,7 @@ class Campaign(Generic[Fleet]):
                 chosen = f"{','.join(self.programs)} " * (self.programs != self.suite.programs)
                 lines.append(f"replay: ./dev explore --stage {STAGE} --{self.suite.name} {chosen}"
                              f"--events {names}")
-                saved = self.evidence / names
+                saved = self.evidence / names[:200]
                 shutil.copytree(fleet.cluster.dir / "log", saved, dirs_exist_ok=True)
                 (saved / "transcript").write_text("\n".join(lines) + "\n")
             result = f"{time.monotonic() - began:.0f} s: {'FAILED' if lines else 'passed'}"

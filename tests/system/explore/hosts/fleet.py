@@ -105,8 +105,8 @@ class Site(Hosts):
         self.join(invite("mount"), observer)
         self.start(observer)
         wait_until(lambda: mounts_below(self.observer), PATIENCE)
-        for verb in "rotate", "expire":
-            self.cli(verb, "--resume")
+        self.cli("rotate", "--resume")
+        self.cli("expire", "--resume", "--yes")  # a host may have grown past its limit meanwhile
         del self.group_token
 
 
