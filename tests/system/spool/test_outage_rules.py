@@ -160,11 +160,14 @@ def test_tail_prints_each_line_once(here: Here, impatient: OfflineHost, tmp_path
     unread, printed = remember(impatient, "unread.log"), tmp_path / "printed"
     with printed.open("wb") as output, daemon(
         "tail", "-n+1", "-s0.1", "-F", impatient.point / "app.log", stdout=output
-    ):
+    ), programs() as start:
         wait_until(lambda: printed.read_text() == lines(0, 3))
         with outage(here.cluster, impatient.point, kill=True):
+            (reader := start(unread, os.O_RDONLY)).begin("os.read(fd, 0x1000) is not None")
             for _ in range(2):  # so that the outage outlasts the timeout of tail's calls too
-                assert run("cat", unread, check=False).returncode != 0
+                assert run("ls", impatient.point, check=False).returncode != 0
+            assert reader.waits()
+        assert reader.answer() == "True"
         append(here.m / "app.log", lines(3, 4))
         wait_until(lambda: printed.read_text().endswith(lines(3, 4)))
     assert printed.read_text() == lines(0, 4)
