@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/ids.h"
+#include "common/log_chain.h"
 #include "master/state/chunk_pages.h"
 #include "master/state/log_index.h"
 #include "master/state/log_listing.h"
