@@ -41,8 +41,9 @@ bool FuzzTarget::Run(std::string_view input) const {
 
 const std::vector<FuzzTarget>& AllFuzzTargets() {
   static const std::vector<FuzzTarget> targets = {
-      LinkFrameTarget(), JournalTarget(), SidecarTarget(),   SeekTableTarget(), WordTableTarget(),
-      SpoolTarget(),     BackupTarget(),  JoinTokenTarget(), ConfigTarget(),    BucketTarget()};
+      LinkFrameTarget(), JournalTarget(), SidecarTarget(), SeekTableTarget(),
+      WordTableTarget(), SpoolTarget(),   BackupTarget(),  JoinTokenTarget(),
+      ConfigTarget(),    BucketTarget(),  SearchTarget(),  SearchPlanTarget()};
   return targets;
 }
 

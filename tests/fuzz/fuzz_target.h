@@ -44,6 +44,8 @@ FuzzTarget ConfigTarget();
 FuzzTarget JoinTokenTarget();
 FuzzTarget JournalTarget();
 FuzzTarget LinkFrameTarget();
+FuzzTarget SearchPlanTarget();
+FuzzTarget SearchTarget();
 FuzzTarget SeekTableTarget();
 FuzzTarget SidecarTarget();
 FuzzTarget SpoolTarget();

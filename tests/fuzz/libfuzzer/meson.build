@@ -2,6 +2,9 @@
 # only the sources listed here are instrumented. The normal build checks that they exist.
 fuzzed_sources = files(
   '../../../chunkserver/core/dedup_table.cc',
+  '../../../chunkserver/search/chunk_scan.cc',
+  '../../../chunkserver/search/line_searcher.cc',
+  '../../../chunkserver/search/replica_search.cc',
   '../../../chunkserver/search/word_table.cc',
   '../../../chunkserver/store/block_checksums.cc',
   '../../../chunkserver/store/compressed/compressed_file.cc',
@@ -25,6 +28,9 @@ fuzzed_sources = files(
   '../../../chunkserver/store/sidecar.cc',
   '../../../client/offline/offline_format.cc',
   '../../../client/offline/pending_paths.cc',
+  '../../../client/search/directory_plan.cc',
+  '../../../client/search/file_planner.cc',
+  '../../../client/search/planned_file.cc',
   '../../../client/spool/journal.cc',
   '../../../client/spool/journal_format.cc',
   '../../../client/spool/dead_letter_files.cc',
@@ -42,6 +48,8 @@ fuzzed_sources = files(
   '../../../common/s3/bucket_config.cc',
   '../../../common/s3/responses.cc',
   '../../../common/s3/xml_elements.cc',
+  '../../../common/search/line_finder.cc',
+  '../../../common/search/line_pattern.cc',
   '../../../common/security/certificate.cc',
   '../../../common/security/grant.cc',
   '../../../common/security/identity.cc',
@@ -58,8 +66,11 @@ fuzzed_sources = files(
   '../../../common/util/units.cc',
   '../../../common/util/text_lines.cc',
   '../../../master/state/format.cc',
+  '../../../master/state/log_listing.cc',
+  '../../../master/state/lost_names.cc',
   '../../../master/state/ops/trash_table.cc',
   '../../../master/state/quotas.cc',
+  '../../../master/state/search_plan.cc',
   '../../../master/storage/backup_file.cc',
   '../../../master/storage/check_tables.cc',
   '../../../master/storage/wal_scan.cc',
@@ -76,7 +87,8 @@ endif
 # Whatever else they include is compiled without coverage and UBSan. It needs ASan, because that
 # changes the layout of Abseil's containers.
 needed = run_command(find_program('python3'), files('supporting_sources.py'),
-  meson.project_source_root(), fuzz_targets, fuzzed_sources, check: true).stdout().split()
+  meson.project_source_root(), fuzz_targets, client_fuzz_targets, fuzzed_sources,
+  check: true).stdout().split()
 supporting_sources = []
 foreach path : needed
   if path.endswith('.cc')
@@ -90,7 +102,8 @@ foreach generated : message_sources
   endif
 endforeach
 
-fuzz_dependencies = [absl, cli11, dependency('expat'), glog, isal, openssl, protobuf, threads, zstd]
+fuzz_dependencies = [absl, asio, bzip2, cli11, dependency('expat'), glog, isal, lz4, lzma, openssl,
+  protobuf, re2, threads, zlib, zstd]
 # The linker drops the functions that no target calls, and with them their undefined references.
 droppable = ['-ffunction-sections', '-fdata-sections']
 supporting_lib = static_library('fuzz_support', supporting_sources, message_headers,
@@ -100,8 +113,8 @@ supporting_lib = static_library('fuzz_support', supporting_sources, message_head
 
 sanitizers = ['-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=all']
 # Without unity: sources of different libraries use the same names in unnamed namespaces.
-executable('appendfs-fuzz', 'main.cc', fuzz_targets, fuzzed_sources, message_headers,
-  include_directories: root, dependencies: fuzz_dependencies, link_with: supporting_lib,
+executable('appendfs-fuzz', 'main.cc', fuzz_targets, client_fuzz_targets, fuzzed_sources,
+  message_headers, include_directories: root, dependencies: fuzz_dependencies, link_with: supporting_lib,
   cpp_pch: 'pch/common.h',
   cpp_args: [sanitizers, droppable, '-gline-tables-only', '-D_GLIBCXX_ASSERTIONS'],
   link_args: [sanitizers, '-Wl,--gc-sections', '-Wl,-z,start-stop-gc'],

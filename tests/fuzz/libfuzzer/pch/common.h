@@ -7,6 +7,5 @@
 #include <sstream>
 
 #include "absl/strings/str_split.h"
-#include "common/os/file_system.h"
 #include "common/status.h"
 #include "common/str_cat.h"
