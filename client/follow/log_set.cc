@@ -61,6 +61,7 @@ absl::Status LogSet::Resume(std::string_view text) {
       PathFollower& path = AddPath(static_cast<size_t>(target - targets_.begin()), log.path);
       path.naming().tracker.Resume(log.newest);
       const auto key_of = [&](const FollowCursor::Position& file) {
+        // Release 0.3.0 read a rotated file that a pattern had matched apart from its log.
         const bool is_single = !file.log || (has_old_cursor_ && HasRotationStamp(log.path));
         return ReaderKey{is_single ? file.inode : file.log, is_single};
       };
@@ -101,6 +102,8 @@ PathFollower& LogSet::AddPath(size_t target, const std::string& path) {
   if (follower) return *follower;
   const bool is_literal = targets_[target].kind == FollowTarget::Kind::kPath;
   RotationTracker tracker(context_.names, path, /*requires_file=*/is_literal && is_starting_);
+  // The path has appeared after the start, so a file that was rotated away from it before this
+  // round is unread too.
   if (!is_starting_) tracker.Resume(newest_);
   follower = std::make_unique<PathFollower>(
       context_, path,
@@ -152,6 +155,8 @@ absl::Status LogSet::Expand(size_t target, Round& round) {
   if (kind != FollowTarget::Kind::kPath && (is_starting_ || follows_names)) {
     APPENDFS_ASSIGN_OR_RETURN(matches, FindMatches(target, round));
   }
+  // Without `follows_names`, a pattern that matches nothing at the start never will, so it fails
+  // like a missing file.
   if (kind == FollowTarget::Kind::kPath || (is_starting_ && matches.empty() && !follows_names)) {
     matches.push_back({pattern});
   } else if (is_starting_ && matches.empty()) {
@@ -159,6 +164,9 @@ absl::Status LogSet::Expand(size_t target, Round& round) {
     if (!found.ok() || !found->entry) context_.Notify(pattern, FollowEvent::kMissing);
   }
   for (PathMatch& match : matches) {
+    // The cluster has rotated a log, and "*.log*" now matches its old file too. That file waits
+    // until the current files have shown which logs have a reader. If logrotate compresses a file
+    // after the start, its lines have been read, so the copy is left out.
     if (follows_names && match.entry.type == v1::REGULAR && HasRotationStamp(match.entry.name) &&
         !paths_.contains(match.path))
       round.stamped.push_back({std::move(match), target});
@@ -173,8 +181,10 @@ absl::Status LogSet::Locate(PathFollower& path) {
   naming.role = RoleOf(path.path());
   const absl::StatusOr<RotationTracker::Location> location = naming.tracker.Locate();
   if (location.ok()) naming.location = *location;
+  // An open file is still read after its path has become invalid.
   if (!context_.options.follows_names)
     return path.current() != nullptr ? absl::OkStatus() : location.status();
+  // A directory on the path has become private. The path stays, because the mode may change again.
   naming.is_denied = HasReason(location.status(), v1::ACCESS_DENIED);
   if (!naming.is_denied) return location.status();
   path.OnUnreadable(InodeId());
@@ -217,6 +227,7 @@ absl::Status LogSet::AddVacantPaths(const Round& round) {
 absl::Status LogSet::AddRenamed(const std::string& path, InodeId directory,
                                 const FileStatus& file) {
   const ReaderKey key = finder_.KeyOf(file);
+  // The renamed file is also selected under its new name.
   if (finder_.Find(key) != nullptr) return absl::OkStatus();
   PathFollower& owner = AddPath(/*target=*/0, path);
   FollowedLog& log = finder_.FindOrAdd(key, owner);
@@ -242,13 +253,17 @@ absl::Status LogSet::AddFormerScopes(Round& round) {
                               FindFormerScopes(context_.names, feed_, targets_[target]));
     round.visited.merge(former.visited);
     for (const FormerScope& scope : former.scopes) {
+      // The target has led to a directory that was moved or made private before this round could
+      // list it.
       if (!scope.denied_path.empty()) {
         context_.ReportGap(scope.denied_path, {.cause = LogGap::Cause::kDeniedTarget});
         continue;
       }
       const InodeId directory = scope.names.directory;
+      // A directory that was moved away and back is in the round already, and may be read.
       if (round.directories.insert(directory).second && scope.has_departed)
         round.departed.insert(directory);
+      // A symlink that was removed or redirected since the last round has selected only one name.
       if (scope.symlink_path.empty())
         round.scopes.emplace(directory, Scope{scope.names, target});
       else if (IsIncluded(scope.symlink_path))
@@ -263,20 +278,24 @@ absl::Status LogSet::AddFormerScopes(Round& round) {
 void LogSet::AddFormerFile(size_t target, const FormerScope& scope, const DirectoryEntry& entry) {
   const std::string path = scope.PathOf(entry.name);
   const FileStatus& file = *entry.status;
+  // A file that had a reader before its path was lost keeps it, and the finder adds rotated files.
   if (!IsIncluded(path) || context_.watched.contains(entry.inode) ||
       (file.rotated && HasRotationStamp(entry.name)))
     return;
   const ReaderKey key = finder_.KeyOf(file);
   FollowedLog& log = finder_.FindOrAdd(key, AddPath(target, path), /*is_old=*/key.id <= newest_);
   const FollowCursor::Position at = log.position();
+  // The log was read to its end, returned, grew, and lost its path again between two rounds.
   if (log.is_finished() && file.log_offset + file.size > at.log_offset + at.offset)
     log.OnReturned();
+  // Only a symlink was lost, so the file is still in a directory that the user may read.
   if (!scope.has_departed) {
     log.whereabouts().lost_name.reset();
     return NoteDirectory(log, scope.names.directory);
   }
-  // Unless another path leads to the log, the finder reports its unread bytes as a gap.
+  // A rotated file must not replace the end that a later file of the log has given.
   if (file.rotated && log.whereabouts().lost_name) return;
+  // Unless another path leads to the log, the finder reports its unread bytes as a gap.
   v1::LostName& lost = log.whereabouts().lost_name.emplace();
   lost.set_kind(v1::LostName::MOVED);
   lost.set_inode(file.inode.value());
@@ -291,6 +310,7 @@ absl::Status LogSet::ReportFormerGaps(const Round& round) {
   APPENDFS_ASSIGN_OR_RETURN(auto gaps, FindFormerGaps(context_.names, targets_, current,
                                                       *context_.options.history, includes));
   for (auto& [path, gap] : gaps) {
+    // A log that has left one selected path for another has a reader, and so no gap.
     gap.precedes_reader = true;
     if (finder_.Find({gap.log, /*is_single_file=*/!context_.options.follows_names}) == nullptr)
       context_.ReportGap(path, gap);
@@ -311,6 +331,8 @@ absl::Status LogSet::ReadLostNames(const Round& round) {
       // A log that was moved away and back may have grown, by an unknown length.
       const bool was_away = log != nullptr ? log->position().may_vanish : retired != nullptr;
       const bool has_returned = was_away && lost.may_be_longer() && !is_closed;
+      // The log was created and lost its name between two rounds, or it has grown after its reader
+      // was retired. A CLOSED entry of an unknown log belongs to a removal from before the start.
       if (log == nullptr) {
         const bool has_unread =
             retired != nullptr
@@ -324,7 +346,9 @@ absl::Status LogSet::ReadLostNames(const Round& round) {
       }
       if (!has_departed) log->whereabouts().directories.insert(directory);
       std::optional<v1::LostName>& latest = log->whereabouts().lost_name;
+      // The log has moved between two directories, and the later one was polled first.
       if (latest && latest->sequence() > lost.sequence()) continue;
+      // The next round may get the same entry again, which must not undo the end once more.
       if (has_returned && (!latest || latest->sequence() < lost.sequence())) log->OnReturned();
       latest = lost;
       // The finder would read a renamed file, which has left together with its directory.
@@ -342,6 +366,8 @@ absl::Status LogSet::ReadLostNames(const Round& round) {
 absl::Status LogSet::GuessFormerLogs(PathFollower& path, const FollowedLog* current) {
   PathFollower::Naming& naming = path.naming();
   const RotationTracker::Location& location = naming.location;
+  // A guess is needed only if the master has forgotten renames since the last round, or if a
+  // symlink has moved past dated files, which lose no name.
   if (!context_.options.follows_names || naming.role >= PathRole::kRotated ||
       (feed_.IsComplete(location.directory) && !location.is_rotated_by_symlink)) {
     naming.tracker.Advance(location);
@@ -349,6 +375,7 @@ absl::Status LogSet::GuessFormerLogs(PathFollower& path, const FollowedLog* curr
   }
   RotationTracker advanced = naming.tracker;
   APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> missed, advanced.FindMissed(location));
+  // The path still has the same log, so no other one can have had it in between.
   if (!path.logs().empty() && path.logs().back() == current) missed.clear();
   for (const InodeId inode : missed) {
     const absl::StatusOr<FileStatus> file = context_.watcher.Watch(inode);
@@ -368,6 +395,8 @@ absl::Status LogSet::ClaimAll(bool has_own_role) {
   for (size_t i = 0; i < order_.size(); ++i) {  // NOLINT(modernize-loop-convert): it may grow
     PathFollower& path = *order_[i];
     PathFollower::Naming& naming = path.naming();
+    // After "app.log" was renamed to "app.log.1", both may match. The former is claimed first, so
+    // that the renamed log stays with it. A compressed copy that appears later repeats old lines.
     if (path.has_failed() || naming.is_denied || (naming.role == PathRole::kOwn) != has_own_role ||
         (naming.role == PathRole::kCompressed && !naming.is_starting))
       continue;
@@ -380,11 +409,14 @@ absl::Status LogSet::ClaimAll(bool has_own_role) {
 absl::Status LogSet::Claim(PathFollower& path) {
   const InodeId inode = path.naming().location.file;
   const bool follows_names = context_.options.follows_names;
+  // Like `tail -f`, the reader stays with its file after a rename or removal.
   if (!follows_names && !path.naming().is_starting) {
     if (path.current() != nullptr && inode != path.current_file())
       path.OnMissing(FollowEvent::kRenamed);
     return absl::OkStatus();
   }
+  // The file was renamed or removed, and its successor does not exist yet. Others may have come and
+  // gone since the last round.
   if (!inode) {
     if (!follows_names && path.naming().is_matched)
       return MakeError(v1::NO_ENTRY, "no such file or directory");
@@ -392,14 +424,18 @@ absl::Status LogSet::Claim(PathFollower& path) {
     path.OnMissing(FollowEvent::kMissing);
     return GuessFormerLogs(path, nullptr);
   }
+  // A rotated file that its log's reader has was renamed to this path, or a symlink now leads to
+  // it.
   if (KeepRotated(inode)) {
     path.OnOtherFile();
     return absl::OkStatus();
   }
   const auto watched = context_.watched.find(inode);
   FollowedLog* log = watched != context_.watched.end() ? watched->second : nullptr;
+  // A single file that is read to its end may have lost its watch, but keeps its reader.
   if (log == nullptr && inode == path.current_file() && path.current()->key().is_single_file)
     log = path.current();
+  // The file has a reader: nothing has changed, or it was renamed from another selected path.
   if (log != nullptr) {
     APPENDFS_RETURN_IF_ERROR(GuessFormerLogs(path, log));
     TakeOver(path, *log);
@@ -410,6 +446,8 @@ absl::Status LogSet::Claim(PathFollower& path) {
   absl::Status claimed = file.ok() ? ClaimFile(path, *file) : file.status();
   if (!context_.watched.contains(inode)) context_.watcher.Forget(inode);
   const bool is_denied = HasReason(claimed, v1::ACCESS_DENIED);
+  // The file was removed or made private after its name was read. The next round has its lost name,
+  // or is woken by a change of its mode.
   if (!follows_names || (!is_denied && !HasReason(claimed, v1::NO_ENTRY))) return claimed;
   path.OnOtherFile();
   if (!is_denied && path.naming().is_starting && context_.options.history)
@@ -426,6 +464,7 @@ absl::Status LogSet::ClaimFile(PathFollower& path, const FileStatus& file) {
                          ? absl::StatusOr<FileStatus>(file)
                          : context_.client.Lookup(naming.location.directory, naming.location.name);
     if (!HasReason(now.status(), v1::NO_ENTRY)) APPENDFS_RETURN_IF_ERROR(now.status());
+    // The name still leads to the rotated file. It is read alone unless its log has a reader.
     if (now.ok() && now->inode == file.inode) {
       path.OnOtherFile();
       APPENDFS_ASSIGN_OR_RETURN(const bool is_added, AddRotated(naming.target, path.path(), file));
@@ -438,6 +477,8 @@ absl::Status LogSet::ClaimFile(PathFollower& path, const FileStatus& file) {
   APPENDFS_RETURN_IF_ERROR(GuessFormerLogs(path, finder_.Find(key)));
   FollowedLog& log = finder_.FindOrAdd(key, path, /*is_old=*/key.id <= newest_);
   NoteDirectory(log, naming.location.directory);
+  // Only a file that existed at the first start begins where the options say. A later one continues
+  // its log, or is read from its beginning.
   const bool is_initial = naming.is_starting && log.last_file() == nullptr;
   const bool needs_history =
       is_initial && context_.options.history && !(key.is_single_file && file.rotated);
@@ -482,6 +523,8 @@ absl::StatusOr<bool> LogSet::AddRotated(size_t target, const std::string& path,
   const bool is_covered = covered_.contains(file.inode);
   FollowedLog::Start start =
       is_starting_ && !is_covered ? FollowedLog::Start::kInitial : FollowedLog::Start::kContinues;
+  // The pattern matches a rotated file, but not the current one of its log. The file joins a log
+  // whose reader was retired earlier, and is skipped if a history or a cursor has covered it.
   if (log == nullptr) {
     // Cursors of release 0.3.0 leave out the rotated files that were read to their end.
     const bool is_passed =
@@ -507,6 +550,7 @@ absl::Status LogSet::ClaimStamped(const Round& round) {
     for (const StampedMatch* const one : matches)
       if (const auto& file = one->match.entry.status; file && file->rotated)
         listed[file->inode] = *file;
+    // Many files were rotated since the last round, or existed at the start.
     if (matches.size() > listed.size() + kMaxSingleStats) {
       const auto entries = context_.names.ListAfresh(directory);
       if (HasReason(entries.status(), v1::NO_ENTRY)) continue;
@@ -518,12 +562,15 @@ absl::Status LogSet::ClaimStamped(const Round& round) {
       const InodeId inode = one->match.entry.inode;
       const absl::StatusOr<FileStatus> file =
           listed.contains(inode) ? listed.at(inode) : context_.watcher.Watch(inode);
+      // The file has expired since the listing. The reader of its log reports any gap.
       if (HasReason(file.status(), v1::NO_ENTRY)) continue;
       APPENDFS_RETURN_IF_ERROR(file.status());
       APPENDFS_ASSIGN_OR_RETURN(
           const bool is_added,
           file->rotated ? AddRotated(one->target, one->match.path, *file) : false);
       if (is_added) continue;
+      // No reader has the log, so files that expired between two matches would go unnoticed. A file
+      // that is not rotated only has such a name, as after an import.
       if (file->rotated)
         APPENDFS_RETURN_IF_ERROR(finder_.CheckPredecessors(one->match, *file, is_starting_));
       PathFollower& path = AddPath(one->target, one->match.path);
@@ -589,6 +636,7 @@ void LogSet::EndRound(const Round& round) {
     newest_ = std::max(newest_, path->naming().tracker.newest());
     for (FollowedLog* const log : path->logs())
       log->whereabouts().is_matched = matched_.contains(log);
+    // A path that no longer matches stays until its logs are read to their end.
     if (path->naming().is_matched || path->schedule().is_ready || !path->logs().empty())
       return false;
     paths_.erase(paths_.find(path->path()));
