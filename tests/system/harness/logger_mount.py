@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import PATIENCE, STAGE, Cluster, environment, mounts_below
+from cluster import EMULATING_APPENDFS, PATIENCE, STAGE, Cluster, environment, mounts_below
 from tools import DIES_WITH_US, daemon, run, wait_until
 
 
@@ -29,17 +29,21 @@ class LoggerMount:
 @contextlib.contextmanager
 def logger_mount(
     cluster: Cluster, name: str, directory: str = "", identity: str = "mount1", options: str = "rw",
-    program: Path = STAGE / "sbin" / "mount.appendfs",
+    program: Path = STAGE / "sbin" / "mount.appendfs", versions: str = "",
 ) -> Iterator[LoggerMount]:
-    """Runs in the foreground, so that it dies with the test and logs beside the servers."""
+    """Runs in the foreground, so that it dies with the test and logs beside the servers. With
+    `versions`, it emulates a release with these wire versions."""
+    variables = environment(**cluster.identity(identity))
+    if versions:
+        program = EMULATING_APPENDFS.with_name("mount.appendfs")
+        variables["APPENDFS_PROTOCOL"] = versions
     point = cluster.dir / "mnt" / name
     point.mkdir()
     for parent in (cluster.dir, point.parent):
         parent.chmod(0o755)  # for users other than root
     with open(cluster.dir / "log" / f"{name}.log", "ab") as messages, daemon(
         *DIES_WITH_US, program, "-F", "-o", f"logger,spool={cluster.dir}/spool-{name},{options}",
-        cluster.master + directory, point, env=environment(**cluster.identity(identity)),
-        stderr=messages, start_new_session=True,
+        cluster.master + directory, point, env=variables, stderr=messages, start_new_session=True,
     ) as keeper:
         try:
             wait_until(lambda: mounts_below(point) and os.statvfs(point), what=f"{name} is mounted")

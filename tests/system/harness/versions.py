@@ -1,12 +1,19 @@
 """Runs processes of other releases."""
 
 import json
+import re
 import shutil
 from pathlib import Path
 from typing import Any
 
 from cluster import EMULATING_APPENDFS, PATIENCE, Cluster, environment
+from harness.checkout import CHECKOUT
 from tools import run, wait_until
+
+# A release raises the wire version once, so the previous release has the one below.
+_WIRE = int(re.findall(r"kCurrentProtocol = (\d+)",
+                       (CHECKOUT / "common/protocol.h").read_text())[0])
+CURRENT_WIRE, PREVIOUS_WIRE = f"1-{_WIRE}", f"1-{_WIRE - 1}"
 
 
 def restart_as(cluster: Cluster, name: str, versions: str) -> None:
