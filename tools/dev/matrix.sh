@@ -1,8 +1,8 @@
 # Sourced by ./dev: the tests that are too slow for CI, mostly on other distributions and processors.
 
 MATRIX_JOBS=(faults runbooks client packages upgrade mount systemd containers kubelet trixie latest arm64)
-# The previous release, 0.4.0.
-UPGRADE_FROM=b68558b4
+# The previous release, 0.5.0.
+UPGRADE_FROM=752ab32e
 
 matrix_tests() {
   APPENDFS_MATRIX=1 pytest_system "matrix-$1" "tests/system/matrix/test_$1.py" ''

@@ -1,5 +1,6 @@
 """A fleet's cluster goes from the previous release to this one and back, as
 docs/operations/upgrade.md describes, while two hosts log and readers of both releases follow.
+The hosts share a log, or each has its own directory.
 
 APPENDFS_RELEASED_STAGE names the release's installed tree.
 """
@@ -20,8 +21,8 @@ from harness.processes import daemon_of
 from harness.versions import MixedCluster, install
 from tools import daemon, run, wait_until
 
-LOG = "/web/app.log"
 SERVICE_USER = 1001
+HOSTS = ("holding", "reopening")
 # Logs until its input ends, and prints the number of each line once that is acknowledged.
 SERVICE = """
 import itertools, os, select, sys
@@ -38,10 +39,12 @@ for number in itertools.count():
 
 
 class Load:
-    """The writers and the readers of the log."""
+    """The writers and the readers of the logs."""
 
-    def __init__(self, cluster: MixedCluster, directory: Path, stack: contextlib.ExitStack) -> None:
-        self.cluster, self.directory, self.stack = cluster, directory, stack
+    def __init__(self, cluster: MixedCluster, directory: Path, stack: contextlib.ExitStack,
+                 logs: list[str]) -> None:
+        self.cluster, self.directory, self.stack, self.logs = cluster, directory, stack, logs
+        self.pattern = logs[0].replace(HOSTS[0], "*")
         self.variables = environment(APPENDFS_MASTER=cluster.master, **cluster.identity())
         self.services: dict[str, subprocess.Popen[bytes]] = {}
         self.shipped = ""  # by the runs with a cursor
@@ -54,10 +57,11 @@ class Load:
         name = host.point.name
         self.services[name] = self.start(
             name, "setpriv", f"--reuid={SERVICE_USER}", f"--regid={SERVICE_USER}", "--clear-groups",
-            sys.executable, "-Ic", SERVICE, f"{host.point}{LOG}", name, stdin=subprocess.PIPE)
+            sys.executable, "-Ic", SERVICE, host.point / "web/app.log", name, stdin=subprocess.PIPE)
 
     def start_follower(self, name: str, stage: Path) -> None:
-        self.start(name, stage / "bin" / "appendfs", "tail", "-Fn+1", LOG, env=self.variables)
+        self.start(name, stage / "bin" / "appendfs", "tail", "-qFn+1", self.pattern,
+                   env=self.variables)
         wait_until(lambda: self.output_of(name), PATIENCE)
 
     def output_of(self, name: str) -> str:
@@ -70,14 +74,19 @@ class Load:
 
     def ship(self, stage: Path) -> None:
         self.shipped += run(stage / "bin" / "appendfs", "tail", "-qn+1", "--cursor",
-                            self.directory / "cursor", LOG, env=self.variables).stdout
+                            self.directory / "cursor", self.pattern, env=self.variables).stdout
 
     def rotate_and_ship(self, stage: Path) -> None:
         self.await_lines()
-        wait_until(lambda: self.cluster.cli("cat", LOG).stdout, PATIENCE)
-        # A new leader refuses this until the clients have reported their open files.
-        wait_until(lambda: self.cluster.cli("rotate", LOG, "--now"), PATIENCE)
+        for log in self.logs:
+            wait_until(lambda: self.cluster.cli("cat", log).stdout, PATIENCE)
+            # A new leader refuses this until the clients have reported their open files.
+            wait_until(lambda: self.cluster.cli("rotate", log, "--now"), PATIENCE)
         self.ship(stage)
+
+    def by_log(self, output: str) -> list[str]:
+        """Sorts the lines by their log, and keeps their order within each."""
+        return sorted(output.splitlines(), key=lambda line: len(self.logs) > 1 and line.split()[0])
 
     def stop_services(self) -> None:
         for service in self.services.values():
@@ -97,19 +106,32 @@ def replace_servers(cluster: MixedCluster, stage: Path) -> Iterator[None]:
             yield
 
 
+def prepare_logs(cluster: MixedCluster, per_host: bool) -> list[str]:
+    """Enrols the hosts as the previous release recommends, and returns the paths of their logs."""
+    options = ["--directory", "/hosts", "--per-host", "--rights", "append",
+               "--owner", f"{SERVICE_USER}:{SERVICE_USER}"] if per_host else []
+    token = cluster.cli("admin", "invite", "mount", "--uses", "2", *options).stdout
+    for name in HOSTS:
+        cluster.join(token, name)
+    directories = [f"hosts/{name}/web" for name in HOSTS] if per_host else ["web"]
+    run("install", "-d", "-o", str(SERVICE_USER), *(cluster.m / one for one in directories))
+    top = "/hosts" if per_host else "/web"
+    cluster.cli("rotate", top, "--above", "1G")
+    cluster.cli("expire", top, "--after", "30d", "--yes")
+    return [f"/{one}/app.log" for one in directories]
+
+
 @pytest.mark.seconds(900)
-def test_upgrade_and_downgrade_keep_each_line(tmp_path: Path) -> None:
+@pytest.mark.parametrize("per_host", [False, True], ids=["shared", "per-host"])
+def test_upgrade_and_downgrade_keep_each_line(tmp_path: Path, per_host: bool) -> None:
     released = Path(os.environ["APPENDFS_RELEASED_STAGE"]).resolve()
     program = tmp_path / "mount.appendfs"
     install(released, program)
     with contextlib.closing(MixedCluster(released)) as cluster, contextlib.ExitStack() as stack:
         wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
-        run("install", "-d", "-o", str(SERVICE_USER), cluster.m / "web")
-        cluster.cli("rotate", "/web", "--above", "1G")
-        cluster.cli("expire", "/web", "--after", "30d", "--yes")
-        hosts = [stack.enter_context(logger_mount(cluster, name, program=program))
-                 for name in ("holding", "reopening")]
-        load = Load(cluster, tmp_path, stack)
+        load = Load(cluster, tmp_path, stack, prepare_logs(cluster, per_host))
+        hosts = [stack.enter_context(logger_mount(cluster, name, identity=name, program=program))
+                 for name in HOSTS]
         for host in hosts:
             load.start_service(host)
         followers = {"released follower": released, "new follower": STAGE}
@@ -134,13 +156,13 @@ def test_upgrade_and_downgrade_keep_each_line(tmp_path: Path) -> None:
         for host in hosts:
             host.await_drained()
         load.ship(released)
-        whole = cluster.cli("cat", "--since", "1d", LOG).stdout
+        whole = cluster.cli("cat", "--since", "1d", *load.logs).stdout
         for name in load.services:
             own = [line.split()[1] for line in whole.splitlines() if line.startswith(name)]
             assert own == load.output_of(name).split()
-        assert load.shipped == whole
+        assert load.by_log(load.shipped) == whole.splitlines()
         for name in followers:
             wait_until(lambda: len(load.output_of(name)) >= len(whole), PATIENCE, name)
-            assert load.output_of(name) == whole
+            assert load.by_log(load.output_of(name)) == whole.splitlines()
         cluster.wait_healthy()
         assert cluster.json("admin", "fsck", "--read")["well"]

@@ -3,7 +3,8 @@
 #   make_stored.sh STAGE OUT
 # STAGE is its installed tree (bin, sbin); OUT a directory for stopped.tar.xz, crashed.tar.xz and
 # what they must show: expected.json, quotas.json, acknowledged; and for the closed cluster,
-# closed.tar.xz and closed.json; archived.tar.xz; and rotated.tar.xz. Needs root and /dev/fuse.
+# closed.tar.xz and closed.json; archived.tar.xz; rotated.tar.xz; and hosts.tar.xz. Needs root and
+# /dev/fuse.
 # The paths inside are fixed, for a cluster's file names its directories; who opens it elsewhere
 # rewrites that file.
 set -eu -o pipefail
@@ -114,3 +115,7 @@ archive archived
 rm -rf "$dir"
 APPENDFS_STAGE=$stage PYTHONPATH=$here/.. python3 -B -m promises.make_stored_rotated
 archive rotated
+
+rm -rf "$dir"
+APPENDFS_STAGE=$stage PYTHONPATH=$here/.. python3 -B -m promises.make_stored_hosts
+archive hosts

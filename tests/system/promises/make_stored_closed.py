@@ -51,7 +51,7 @@ class ReleaseCluster(Questions):
         for point in mounts_below(MOUNT):
             run("umount", "-l", point)
         # These files only reserve disk space. Their random bytes would be most of the archive.
-        for reserve in self.dir.glob("spool/room*"):
+        for reserve in self.dir.glob("spool*/room*"):
             reserve.write_bytes(bytes(reserve.stat().st_size))
 
 

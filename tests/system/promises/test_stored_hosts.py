@@ -1,0 +1,53 @@
+"""The hosts that a release left behind continue with today's programs, and take the steps of
+docs/operations/upgrade.md (make_stored_hosts.py)."""
+
+import contextlib
+from pathlib import Path
+
+import pytest
+
+from cluster import PATIENCE
+from harness.fleet import WWW_DATA, Fleet
+from harness.logger_mount import logger_mount
+from harness.logs import contents
+from promises.make_stored_hosts import (
+    DELIVERED, KILLED, RETIRED, ROTATED_AT, STOPPED, WRITTEN, log_lines,
+)
+from promises.make_stored_rotated import lines
+from promises.stored_cluster import MADE_AT, RELEASES, StoredCluster, private_network
+from tools import run, wait_until
+
+pytestmark = pytest.mark.several_masters
+
+
+@pytest.mark.parametrize(
+    "stored", [path for release in RELEASES for path in release.glob("hosts.tar.xz")],
+    ids=lambda path: path.parent.name,
+)
+def test_hosts_keep_their_directories_and_lines(stored: Path) -> None:
+    with private_network(), contextlib.closing(StoredCluster(stored, MADE_AT)) as cluster:
+        wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
+        ends = {KILLED: WRITTEN, STOPPED: DELIVERED, RETIRED: DELIVERED}
+        for name in KILLED, STOPPED:
+            with logger_mount(cluster, name, identity=name, options="local_lock") as host:
+                log_lines(host, ends[name], ends[name] + 1)
+                host.await_drained()
+                cluster.cli("admin", "identities", "change", name, "--owner", "none")
+                wait_until(lambda: run("chown", "root:root", host.point)
+                           and (cluster.m / "hosts" / name).stat().st_uid == 0, PATIENCE)
+                log_lines(host, ends[name] + 1, ends[name] + 2)
+                cluster.cli("umount", "--wait", "1m", host.point)
+            ends[name] += 2
+
+        for name, end in ends.items():
+            log = cluster.m / "hosts" / name / "app.log"
+            assert contents(log) == [lines(name, 0, ROTATED_AT).encode(),
+                                     lines(name, ROTATED_AT, end).encode()]
+            assert log.stat().st_uid == WWW_DATA
+        found = cluster.cli("grep", "-rh", "--since", "2020-01-01", "line 99 ", "/hosts").stdout
+        assert found == "".join(lines(name, 99, 100) for name in sorted(ends))
+        assert not list(cluster.dir.glob("spool*/refused/*"))
+
+        with Fleet(cluster).host("web4") as host:  # also sets today's rules
+            assert not list(host.point.glob("app.log*"))
+        assert cluster.json("admin", "fsck", "--read")["well"]
