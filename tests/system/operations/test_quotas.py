@@ -2,7 +2,11 @@
 
 import errno
 import os
+from collections.abc import Callable
 
+from cluster import Cluster
+from harness.logger_mount import logger_mount
+from harness.logs import opened, write_synced
 from tools import bash, fails_with, wait_until
 
 MIB = 1 << 20
@@ -96,3 +100,29 @@ def test_use_is_exact_after_the_master_was_killed(make_cluster):
     assert len(os.listdir(cluster.m / "d")) == 20
     # A master that has restarted asks what is still open before it lets go of anything.
     wait_until(lambda: quota_of(cluster, "/d")["used_files"] == 20, what="20 files are charged")
+
+
+def test_each_open_log_exceeds_a_quota_by_up_to_a_chunk(
+    make_cluster: Callable[..., Cluster]
+) -> None:
+    """As docs/limits.md says, `logger` does not prevent that. Its further lines wait."""
+    chunk, written = 8 * MIB, 12 * MIB
+    cluster = make_cluster(mounts=1, chunk_bytes="8M")
+    stored = [cluster.m / "web" / name for name in ("a.log", "b.log")]
+    (cluster.m / "web").mkdir()
+    line = b"x" * 1023 + b"\n"
+    with logger_mount(cluster, "web1", "/web") as host:
+        with opened(host.point / "a.log") as one, opened(host.point / "b.log") as other:
+            for log in one, other:
+                write_synced(log, line)
+            host.await_drained()
+            cluster.cli("quota", "set", "/web", "--bytes", "1M")
+            for log in one, other:
+                for _ in range(written // len(line) - 1):
+                    os.write(log, line)
+        wait_until(lambda: quota_of(cluster, "/web")["used_bytes"] > 2 * (chunk - MIB))
+        assert all(path.stat().st_size <= chunk for path in stored)
+        assert cluster.json("mount-stats", host.point)["spool"]["bytes"] >= 2 * (written - chunk)
+        cluster.cli("quota", "rm", "/web")
+        host.await_drained()
+    assert [path.stat().st_size for path in stored] == [written, written]

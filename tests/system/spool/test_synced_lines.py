@@ -57,6 +57,17 @@ def test_sync_inside_a_line_does_not_tear_it(here: Here, host: OfflineHost) -> N
     pytest.fail("no attempt has finished its line in time")
 
 
+def test_sync_gives_the_cluster_50_ms_before_it_uses_the_spool(host: OfflineHost) -> None:
+    with opened(host.point / "log") as log:
+        write_synced(log, b"one\n")
+        host.await_drained()
+        with host.cluster.servers_paused():
+            start = time.monotonic()
+            write_synced(log, b"two\n")
+            assert time.monotonic() - start >= 0.05
+            assert host.cluster.json("mount-stats", host.point)["spool"]["bytes"] > 0
+
+
 def test_synced_fragment_reaches_other_hosts_without_another_call(
     here: Here, host: OfflineHost
 ) -> None:
