@@ -214,6 +214,7 @@ open one, or N chunkservers with three.
   masters      a failover among three masters
   old-files    the master's work for grep --since and tail -F, with 1 and 100 rotated files per log
   peers        MooseFS, GlusterFS, CephFS and NATS, one at a time; installs them and needs root
+  read-tools   what tail, grep, sed, cut and awk lose on a growing log
   reads        first and repeated reads of sealed and unsealed files
   rotation     the pause of a writer, 10,000 logs that are due at once, the cost of -o lines
   search       searches of 1 GB from 150 hosts, beside ripgrep and VictoriaLogs if they are in PATH

@@ -17,6 +17,8 @@ from peers.measure import ROW_GROUPS
 from peers.systems import PEERS, SYSTEMS
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
+# The manual leaves out the cluster with one master and no TLS, which it does not recommend.
+DOCUMENTED = [system for system in SYSTEMS if system != "AppendFS"]
 TABLE = re.compile(r"(?<=<!-- Written by ./dev bench peers --write -->\n\n)(\|.*\n)*")
 
 
@@ -45,18 +47,18 @@ def measure(
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="./dev bench peers", description=__doc__)
-    parser.add_argument("--only", nargs="+", choices=SYSTEMS, default=list(SYSTEMS))
+    parser.add_argument("--only", nargs="+", choices=SYSTEMS, default=DOCUMENTED)
     parser.add_argument("--rows", nargs="+", choices=ROW_GROUPS, default=list(ROW_GROUPS))
     parser.add_argument("--baseline", type=Path, metavar="STAGE",
                         help="also measure production, logger and fleet with this install tree")
-    parser.add_argument("--turns", type=int, default=2, help="how often each system is started")
+    parser.add_argument("--turns", type=int, default=3, help="how often each system is started")
     parser.add_argument("--scale", type=float, default=0.5, help="of the workloads' full size")
     parser.add_argument("--programs", default=str(STAGE.parent / "tests/bench"),
                         help="the directory of appendfs-bench and appendfs-broker-load")
     parser.add_argument("--write", action="store_true",
                         help="replace the table in docs/benchmarks.md, and docs/peers.svg")
     options = parser.parse_args()
-    is_complete = options.only == list(SYSTEMS) and options.rows == list(ROW_GROUPS)
+    is_complete = options.only == DOCUMENTED and options.rows == list(ROW_GROUPS)
     if options.write and not is_complete:
         parser.error("--write needs all systems and rows: omit --only and --rows")
     if options.baseline and not (options.baseline / "bin/appendfs").exists():
@@ -73,7 +75,7 @@ def main() -> None:
             measure(column, system, stage, options, results)
     print(report.table(results), end="")
     if options.write:
-        table = report.table({system: results[system] for system in SYSTEMS})  # without a baseline
+        table = report.table({one: results[one] for one in DOCUMENTED})  # without a baseline
         page = DOCS / "benchmarks.md"
         text, found = TABLE.subn(lambda _: table, page.read_text())
         if found != 1:

@@ -70,11 +70,16 @@ def ratios(results: Results, row: Row) -> dict[str, float]:
     return {name: scores[name] / max(peers) for name in OURS if name in scores and peers}
 
 
+def rounded(value: float) -> str:
+    """Keeps two digits, because the turns differ too much for more."""
+    return f"{float(f'{value:.2g}'):,.0f}" if value >= 10 else f"{value:.1f}"
+
+
 def table(results: Results) -> str:
     lines = [["", *results, "ratios to the best peer"], ["---"] * (len(results) + 2)]
     for row in ROWS:
         cells = {
-            name: f"{value / 1000:,.1f}" if row.is_delay else f"{value:,.0f}"
+            name: rounded(value / 1000 if row.is_delay else value)
             for name, value in medians(results, row).items()
         }
         if not cells:
@@ -83,7 +88,7 @@ def table(results: Results) -> str:
             if any(turn.get("remark") for turn in results[name][row.phase]):
                 cells[name] += " (wrong data)"
         compared = [
-            f"{ratio:.2f}" if ratio >= 1 else f"**{ratio:.2f}**"
+            rounded(ratio) if round(ratio, 1) >= 1 else f"**{rounded(ratio)}**"
             for ratio in ratios(results, row).values()
         ]
         lines.append([row.title, *(cells.get(name, "") for name in results), ", ".join(compared)])
@@ -112,7 +117,7 @@ def chart(results: Results) -> str:
             shapes += [
                 f'<rect x="{left}" y="{bar}" width="{width}" height="12" fill="{color}"/>',
                 f'<text x="{left + max(width, unit) + 4}" y="{bar + 10}" font-size="11">'
-                f'{ratio:.2f}</text>',
+                f'{rounded(ratio)}</text>',
             ]
     shapes.append(f'<path d="M{left + unit} {top - 4}V{bottom}" stroke="black"/>')
     return (

@@ -42,7 +42,7 @@ def appendfs(*options: str) -> Start:
 def logger(data: Path, mounts: list[Path]) -> None:
     """Adds the mounts one by one, because each needs its own spool and metrics port."""
     for mount, address in zip(mounts, METRICS_ADDRESSES, strict=True):
-        options = f"logger,spool={data}/spool-{mount.name},metrics={address}"
+        options = f"logger,local_lock,spool={data}/spool-{mount.name},metrics={address}"
         appendfs(*PRODUCTION, "-o", options)(data, [mount])
 
 
@@ -54,7 +54,7 @@ def fleet(data: Path, mounts: list[Path]) -> None:
     Fleet(cluster).enrol("web1")
     for mount, address in zip(mounts, METRICS_ADDRESSES, strict=True):
         execute(STAGE / "sbin" / "mount.appendfs", cluster.master, mount, "-o",
-                f"logger,spool={data}/spool-{mount.name},metrics={address},"
+                f"logger,local_lock,spool={data}/spool-{mount.name},metrics={address},"
                 f"identity={cluster.identity('web1')['APPENDFS_IDENTITY']}")
     Fleet.prepare(mounts[0])
 

@@ -99,14 +99,16 @@ def victoria_logs(directory: Path, local: Path) -> Iterator[tuple[int, str]]:
 
 def print_table(cluster: Cluster, fleet: SearchFleet, local: Path, env: dict[str, str]) -> None:
     servers = [cluster.process(name)["pid"] for name in ("master", "cs1", "cs2", "cs3")]
+    # While the peer loads, the last minutes would become as old as the week before them.
+    ours = [measure(f"appendfs grep -r {question.ours} /hosts", servers, env=env)
+            for question in questions(fleet)]
+    print_console(cluster)
     with contextlib.ExitStack() as stack:
         has_peer = shutil.which("victoria-logs")
         peer = stack.enter_context(victoria_logs(cluster.dir, local)) if has_peer else None
         print(f"{'':30} {'lines':>6} {'elapsed':>7} {'CPU':>6} {'ripgrep':>15} "
               f"{'VictoriaLogs':>15}")
-        for question in questions(fleet):
-            cpu, elapsed, lines = measure(f"appendfs grep -r {question.ours} /hosts", servers,
-                                          env=env)
+        for question, (cpu, elapsed, lines) in zip(questions(fleet), ours):
             others = [measure(f"rg {question.ripgrep}", [], cwd=local) if shutil.which("rg")
                       else None,
                       measure(f"curl -sS {peer[1]}/select/logsql/query --data-urlencode "
@@ -166,7 +168,6 @@ def main() -> None:
         env = environment(APPENDFS_MASTER=cluster.master, LC_ALL="C.UTF-8",
                           PATH=f"{STAGE}/bin:{os.environ['PATH']}", **cluster.identity())
         print_table(cluster, fleet, local, env)
-        print_console(cluster)
         print_writer(cluster, env)
 
 
