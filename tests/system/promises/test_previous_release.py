@@ -1,4 +1,4 @@
-"""The README's fleet works at each step of a rolling upgrade from the previous release.
+"""The fleet of README.md works at each step of a rolling upgrade from the previous release.
 
 The older processes are today's code with that release's wire version (tests/emulation).
 `./dev matrix mount` runs its real programs.
