@@ -61,7 +61,7 @@ spec:
                 matchLabels: {app: appendfs, role: master}
       containers:
         - name: master
-          image: appendfs:0.5.0
+          image: appendfs:0.6.0
           env:
             - name: POD
               valueFrom:
@@ -107,7 +107,7 @@ spec:
             - {name: data, mountPath: /var/lib/appendfs}
             - {name: join, mountPath: /run/secrets/appendfs-join, readOnly: true}
         - name: tokens
-          image: appendfs:0.5.0
+          image: appendfs:0.6.0
           command:
             - appendfs-bootstrap
             - tokens
