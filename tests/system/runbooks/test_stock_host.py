@@ -29,6 +29,7 @@ LOGS = {
     "rsyslog/syslog.log": 'logger -p daemon.err "$1"',
     "rsyslog/auth.log": 'logger -p auth.err "$1"',
 }
+SHOW_PERMISSIONS = "cd /var/log; stat -Lc '%n %a %U %G' nginx/*log postgresql/*log exim4/mainlog"
 
 
 class StockHost:
@@ -66,6 +67,7 @@ def test_services_log_through_reinstallation_rotation_outage_and_reboot(site: Si
     host.machine.install_debian(IMAGE)
     host.machine.boot()
     host.log()
+    permissions = host.machine.shell(SHOW_PERMISSIONS).stdout
     site.type(Runbook("install", "Mount the filesystem").script.replace("web1 web2 web3", HOST))
     page = (CHECKOUT / "docs" / "migrate.md").read_text()
     rule, *steps, search = map(textwrap.dedent, re.findall(r"\n\n((?: {4,}\S.*\n)+)", page))
@@ -93,6 +95,7 @@ def test_services_log_through_reinstallation_rotation_outage_and_reboot(site: Si
     site.on("m1", rule)
     host.log()
     host.check()
+    assert host.machine.shell(SHOW_PERMISSIONS).stdout == permissions
 
     host.reboot()
     host.log()
