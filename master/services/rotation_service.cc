@@ -203,9 +203,10 @@ class RotationService final : public v1::Rotation::CallbackService {
     APPENDFS_RETURN_IF_ERROR(CheckSupported(*tables));
     APPENDFS_RETURN_IF_ERROR(context_.chunks.CheckMetadataIsCurrent());
     if (!context_.open_inodes.IsComplete())
-      return MakeError(v1::NOT_READY,
-                       "the leader has changed, and some clients have not reported their open "
-                       "files yet: try again");
+      return MakeError(
+          v1::NOT_READY,
+          "the leader has changed, and some clients have not reported their open "
+          "files yet: try again; one that has died counts until its session times out");
     if (context_.open_inodes.HasOlderWriter(LogIdOf(file.attributes()))) return OlderWriterError();
     v1::RotateOp op;
     op.set_parent(parent.value());
