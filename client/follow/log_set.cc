@@ -184,7 +184,7 @@ absl::Status LogSet::Locate(PathFollower& path) {
   // An open file is still read after its path has become invalid.
   if (!context_.options.follows_names)
     return path.current() != nullptr ? absl::OkStatus() : location.status();
-  // A directory on the path has become private. The path stays, because the mode may change again.
+  // If a directory on the path has become private, the path stays: the mode may change again.
   naming.is_denied = HasReason(location.status(), v1::ACCESS_DENIED);
   if (!naming.is_denied) return location.status();
   path.OnUnreadable(InodeId());
@@ -227,7 +227,7 @@ absl::Status LogSet::AddVacantPaths(const Round& round) {
 absl::Status LogSet::AddRenamed(const std::string& path, InodeId directory,
                                 const FileStatus& file) {
   const ReaderKey key = finder_.KeyOf(file);
-  // The renamed file is also selected under its new name.
+  // If the renamed file is also selected under its new name, it has a reader already.
   if (finder_.Find(key) != nullptr) return absl::OkStatus();
   PathFollower& owner = AddPath(/*target=*/0, path);
   FollowedLog& log = finder_.FindOrAdd(key, owner);
@@ -375,7 +375,7 @@ absl::Status LogSet::GuessFormerLogs(PathFollower& path, const FollowedLog* curr
   }
   RotationTracker advanced = naming.tracker;
   APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> missed, advanced.FindMissed(location));
-  // The path still has the same log, so no other one can have had it in between.
+  // If the path still has the same log, new files with similar names count as other writers' logs.
   if (!path.logs().empty() && path.logs().back() == current) missed.clear();
   for (const InodeId inode : missed) {
     const absl::StatusOr<FileStatus> file = context_.watcher.Watch(inode);
@@ -396,7 +396,7 @@ absl::Status LogSet::ClaimAll(bool has_own_role) {
     PathFollower& path = *order_[i];
     PathFollower::Naming& naming = path.naming();
     // After "app.log" was renamed to "app.log.1", both may match. The former is claimed first, so
-    // that the renamed log stays with it. A compressed copy that appears later repeats old lines.
+    // that the renamed log stays with it. A later compressed copy would repeat old lines.
     if (path.has_failed() || naming.is_denied || (naming.role == PathRole::kOwn) != has_own_role ||
         (naming.role == PathRole::kCompressed && !naming.is_starting))
       continue;
@@ -446,8 +446,8 @@ absl::Status LogSet::Claim(PathFollower& path) {
   absl::Status claimed = file.ok() ? ClaimFile(path, *file) : file.status();
   if (!context_.watched.contains(inode)) context_.watcher.Forget(inode);
   const bool is_denied = HasReason(claimed, v1::ACCESS_DENIED);
-  // The file was removed or made private after its name was read. The next round has its lost name,
-  // or is woken by a change of its mode.
+  // It is no error if the file was removed or made private after its name was read. The next round
+  // has its lost name, or is woken by a change of its mode.
   if (!follows_names || (!is_denied && !HasReason(claimed, v1::NO_ENTRY))) return claimed;
   path.OnOtherFile();
   if (!is_denied && path.naming().is_starting && context_.options.history)
