@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from chaos.hosts import Hosts
+from cluster import PATIENCE
 from faults.cells import sample
 from faults.servers import numbered, running_hosts
 from harness.admin import wait_ok
@@ -46,6 +47,9 @@ IN_CI = [
     ("leader", "follower", "from"),
     ("writer", "leader", "both"),
 ]
+# A server that has missed a chunk's creation during the cut gets no third replica of an open chunk
+# for this many seconds (docs/design/recovery.md#loss-of-one-replica).
+CREATE_PENALTY = 60
 serial = itertools.count()
 
 
@@ -144,7 +148,7 @@ def test_service_continues_and_the_link_is_named(
             timed("reads", read_both_logs)
             if (one, other) in LINKS_IN_USE:
                 timed("named", wait_named)
-    wait_ok(hosts)
+    wait_ok(hosts, CREATE_PENALTY + PATIENCE)
 
 
 def test_log_without_appends_is_readable_when_its_primary_loses_its_peers(hosts: Hosts) -> None:

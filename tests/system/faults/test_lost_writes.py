@@ -150,13 +150,15 @@ def assert_cut_lines_can_be_saved(hosts: Hosts, directory: Path) -> None:
 def test_recorded_length_is_a_lower_bound(hosts: Hosts) -> None:
     log = hosts.mount_points[0] / "a.log"
     append_records(log, numbered(0, 10))
+    # The master would seal an open chunk if its recovery began before the third server is back.
+    hosts.cli("admin", "config", "set", "park-after", "1s")
+    wait_until(lambda: tail_of(hosts, "/a.log")["state"] == "parked", 30, "the chunk is parked")
     stop(hosts, *hosts.servers, how=signal.SIGTERM)
     for name in hosts.servers:
         copy_directory(hosts, name, "old")
     start(hosts, *hosts.servers)
     wait_ok(hosts)
     append_records(log, [b"".join(numbered(10, 100))])
-    hosts.cli("admin", "config", "set", "park-after", "1s")
     wait_until(lambda: tail_of(hosts, "/a.log")["state"] == "parked", 30, "the chunk is parked")
 
     stop(hosts, *hosts.servers)

@@ -86,9 +86,11 @@ class CrashedCluster:
         hosts.signal(self.victim, signal.SIGCONT)
         if self.setup == "lagging":
             self.kill(self.intact[-1])
-        hosts.cli("mkdir", *(f"/{name}" for name in NEW_NAMES))
-        if self.setup == "current":
-            wait_until(self.all_are_current)
+        for name in NEW_NAMES:
+            hosts.cli("mkdir", f"/{name}")
+            # A master saves what the victim has acknowledged only with its next entry.
+            if self.setup == "current":
+                wait_until(self.all_are_current)
         # The chunkserver learns the newest metadata position when it registers, and saves it when
         # it stops.
         (server,) = hosts.servers
