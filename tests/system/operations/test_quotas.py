@@ -117,6 +117,7 @@ def test_each_open_log_exceeds_a_quota_by_up_to_a_chunk(
                 write_synced(log, line)
             host.await_drained()
             cluster.cli("quota", "set", "/web", "--bytes", "1M")
+            wait_until(lambda: not quota_of(cluster, "/web")["counting"], what="logs are charged")
             for log in one, other:
                 for _ in range(written // len(line) - 1):
                     os.write(log, line)
