@@ -117,6 +117,29 @@ def test_log_at_a_quota_is_not_empty(here: Here, host: OfflineHost) -> None:
     assert size_for_another_process(host.point / "app.log") == len(LINE)
 
 
+def test_size_at_a_quota_falls_to_what_can_be_read(here: Here, host: OfflineHost) -> None:
+    """A quiet log learns of its quota only when the master refuses to reopen its chunk."""
+    cluster, path = here.cluster, host.point / "app.log"
+    with contextlib.ExitStack() as stack, opened(path) as log:
+        write_synced(log, LINE)
+        host.await_drained()
+        cluster.cli("admin", "config", "set", "park-after", "1s")
+        stack.callback(cluster.cli, "admin", "config", "reset", "park-after")
+        cluster.cli("quota", "set", here.name, "--bytes", 1)
+        wait_until(lambda: cluster.json("quota", "get", here.name)[0]["used_bytes"] == len(LINE))
+        # The outage keeps the refusal back until the line has been counted.
+        with outage(cluster, host.point):
+            os.write(log, LINE)
+            assert os.fstat(log).st_size == 2 * len(LINE)
+        wait_until(lambda: "quota" in host.spool_stats()["trouble"])
+        assert os.fstat(log).st_size == len(LINE)
+        assert path.read_bytes() == LINE
+        cluster.cli("quota", "rm", here.name)
+        host.await_drained()
+        assert os.fstat(log).st_size == 2 * len(LINE)
+    assert (here.m / "app.log").read_bytes() == 2 * LINE
+
+
 def test_read_of_spooled_lines_waits_for_their_delivery(here: Here, host: OfflineHost) -> None:
     path = delivered_log(host)
     with programs() as start:

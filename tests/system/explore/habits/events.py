@@ -189,6 +189,8 @@ def quota(trial: Trial) -> None:
         cluster.cli("quota", "rm", trial.path)
         cluster.cli("rm", ballast)
 
+    for writer in trial.writers:
+        writer.is_at_quota = True
     trial.write_during(used_up())
 
 

@@ -43,6 +43,8 @@ def run_events(trial: Trial, events: Events) -> None:
             trial.when = f"after event {number} ({name})"
             trial.write()
             trial.fleet.await_drained()
+            for writer in trial.writers:
+                writer.is_at_quota = False
         trial.when = "at the end"
         trial.end_programs()
         programs.wait(PATIENCE)

@@ -33,6 +33,7 @@ class Writer:
     channels: list[socket.socket] = field(default_factory=list)  # to the mount's, the local one
     difference: str = ""  # the first one, after which the writer gets no more rounds
     is_first_file_removed: bool = False
+    is_at_quota: bool = False  # a quota may hold its lines back, which sizes then leave out
 
     @property
     def may_time_out(self) -> bool:
@@ -52,8 +53,12 @@ class Writer:
         actual, expected = (receive(channel, deadline) for channel in self.channels)
         assert not any("fails" in result for result in expected), (self.habit, expected)
         for result, local in itertools.zip_longest(actual, expected):
-            if result != local and not (self.is_first_file_removed and result == "read: ESTALE"):
+            if result != local and not self._is_excused(result):
                 self.differs(f"{when}: {result} (local disk: {local})")
+
+    def _is_excused(self, result: str) -> bool:
+        return (self.is_first_file_removed and result == "read: ESTALE"
+                or self.is_at_quota and result == "has shrunk: True")
 
 
 def receive(channel: socket.socket, deadline: float) -> list[str]:
