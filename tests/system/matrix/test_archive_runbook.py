@@ -16,6 +16,7 @@ from promises.stored_cluster import private_network
 from runbooks.runbook import Runbook
 from tools import wait_until
 
+LOG = "/mnt/hosts/web1/access.log"  # the file that the drill reads
 MOUNT = "mount -t appendfs localhost:9400 /mnt"
 
 
@@ -40,15 +41,15 @@ def test_set_up_then_drill_then_loss_of_the_site(
         old.shell(configure.replace("systemctl restart appendfs-master", ""))
         master.stop()
         Unit(old, "appendfs-master").start()
-        old.shell(f"{MOUNT}; mkdir /mnt/web; echo archived >>/mnt/web/access.log")
-        old.shell(f"{check}\nappendfs archive /web; appendfs archive sync")
+        old.shell(f"{MOUNT}; mkdir -p {os.path.dirname(LOG)}; echo archived >>{LOG}")
+        old.shell(f"{check}\nappendfs archive /hosts; appendfs archive sync")
 
         assert "\narchived\n" in spare.shell(Runbook("archive", "Restore drill").script)
-        old.shell("echo after the drill >>/mnt/web/access.log; appendfs archive sync")
+        old.shell(f"echo after the drill >>{LOG}; appendfs archive sync")
         old.close()
         wait_until(lambda: f":{9400:X} " not in new.shell("grep ' 0A ' /proc/net/tcp*"))
 
         new.shell(Runbook("archive", "Restore after the loss of the site").script)
         start_servers(new)
-        new.shell(f"{MOUNT}; echo restored >>/mnt/web/access.log; appendfs archive sync")
-        assert new.run("cat", "/mnt/web/access.log") == "archived\nafter the drill\nrestored\n"
+        new.shell(f"{MOUNT}; echo restored >>{LOG}; appendfs archive sync")
+        assert new.run("cat", LOG) == "archived\nafter the drill\nrestored\n"
