@@ -172,6 +172,19 @@ def test_vanished_file_is_named_with_what_it_has_gained(here: Here) -> None:
         assert b"bytes 0 to 4 of the log" in process.communicate(timeout=60)[1]
 
 
+def test_compressed_file_is_named_after_a_removal(here: Here) -> None:
+    """The chunkservers have searched its compressed bytes by then, and found nothing."""
+    for number in range(8):  # their output blocks all of grep's threads
+        (here.m / f"{number}.log").write_text(f"{'x' * 999}\n" * 3000)
+    (here.m / "z.log").write_text("".join(f"xxxx needle {number}\n" for number in range(100)))
+    run("gzip", here.m / "z.log")
+    with blocked(here, "grep", "xxxx", *RECENT, f"{here.name}/*") as process:
+        (here.m / "z.log.gz").unlink()
+        printed, errors = process.communicate(timeout=60)
+    assert b"needle" not in printed and b"z.log.gz: lines may be missing" in errors
+    assert process.returncode == 2
+
+
 def test_get_copies_the_files_that_it_has_listed(here: Here, tmp_path: Path) -> None:
     for number in range(40):
         (here.m / f"{number:0200}").touch()  # with -v, these names fill the pipe
