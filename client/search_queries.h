@@ -21,10 +21,9 @@ class SearchQueries {
   // Returns nullopt if the master is of release 0.5.0.
   virtual absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
       v1::PlanSearchRequest request) = 0;
-  // Adds the lengths of open chunks, with one request for each primary, and with one plan for all
-  // chunks that have been closed since. It gives up on an entry after about a second; Client::Stat
-  // waits longer.
-  virtual std::vector<absl::StatusOr<FileStatus>> CompleteEntries(
+  // Adds the lengths of open chunks, with one request for each primary. An entry whose last chunk
+  // is being recovered, or has been closed since, gets an error.
+  virtual std::vector<absl::StatusOr<FileStatus>> AddLengths(
       const std::vector<v1::Entry>& entries) = 0;
 
   struct Scan {

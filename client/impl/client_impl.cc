@@ -577,21 +577,6 @@ absl::StatusOr<std::optional<v1::PlanSearchResponse>> ClientImpl::PlanSearch(
   return std::optional(*std::move(plan));
 }
 
-std::vector<absl::StatusOr<FileStatus>> ClientImpl::CompleteEntries(
-    const std::vector<v1::Entry>& entries) {
-  return statuses_.CompleteInBatches(
-      entries, [this](const auto& inodes) -> absl::StatusOr<std::vector<v1::Entry>> {
-        v1::PlanSearchRequest request;
-        for (const InodeId inode : inodes)
-          if (request.files_size() < kFilesPerPlan) request.add_files(inode.value());
-        APPENDFS_ASSIGN_OR_RETURN(const auto plans, PlanSearch(std::move(request)));
-        std::vector<v1::Entry> fetched;
-        if (plans)
-          for (const v1::FilePlan& plan : plans->files()) fetched.push_back(EntryOfPlan(plan));
-        return fetched;
-      });
-}
-
 void ClientImpl::ScanChunks(std::vector<Scan>& scans) {
   std::vector<std::shared_ptr<PendingAnswer<ScanReply>>> replies;
   for (const Scan& scan : scans) {

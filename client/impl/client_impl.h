@@ -63,8 +63,10 @@ class ClientImpl final : public Client,
   }
   absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
       v1::PlanSearchRequest request) override;
-  std::vector<absl::StatusOr<FileStatus>> CompleteEntries(
-      const std::vector<v1::Entry>& entries) override;
+  std::vector<absl::StatusOr<FileStatus>> AddLengths(
+      const std::vector<v1::Entry>& entries) override {
+    return statuses_.CompleteUnchanged(entries);
+  }
   void ScanChunks(std::vector<Scan>& scans) override;
   std::optional<FileStatus> AllButSize(InodeId inode) const override {
     return statuses_.AllButSize(inode);

@@ -285,34 +285,4 @@ std::vector<absl::StatusOr<FileStatus>> StatusResolver::CompleteUnchanged(
   return all;
 }
 
-std::vector<absl::StatusOr<FileStatus>> StatusResolver::CompleteInBatches(
-    const std::vector<v1::Entry>& entries, const GetEntries& get) {
-  Duration deadline = clock_.Monotonic() + kLengthTimeout;
-  std::vector<absl::StatusOr<FileStatus>> all = CompleteUnchanged(entries);
-  std::vector<size_t> changed;
-  for (size_t i = 0; i < all.size(); ++i)
-    if (!all[i].ok()) changed.push_back(i);
-  Backoff backoff = Backoff::ForReplicas();
-  while (!changed.empty()) {
-    const Duration rest = deadline - clock_.Monotonic();
-    if (rest <= Duration::zero() || !backoff.Pause(rest)) break;
-    std::vector<InodeId> inodes;
-    for (const size_t i : changed) inodes.emplace_back(entries[i].attributes().inode());
-    const absl::StatusOr<std::vector<v1::Entry>> fetched = get(inodes);
-    if (!fetched.ok()) break;
-    const std::vector<absl::StatusOr<FileStatus>> statuses = CompleteUnchanged(*fetched);
-    std::vector<size_t> remaining;
-    for (size_t i = 0; i < changed.size(); ++i) {
-      if (i >= statuses.size() || !statuses[i].ok()) {
-        remaining.push_back(changed[i]);
-      } else if (statuses[i]->inode == inodes[i]) {
-        all[changed[i]] = statuses[i];
-        deadline = clock_.Monotonic() + kLengthTimeout;
-      }
-    }
-    changed = std::move(remaining);
-  }
-  return all;
-}
-
 }  // namespace appendfs

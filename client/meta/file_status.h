@@ -58,12 +58,8 @@ class StatusResolver {
   // Completes all entries, with one request per primary. The results are in the same order.
   std::vector<absl::StatusOr<FileStatus>> CompleteAll(const std::vector<v1::Entry>& entries,
                                                       Duration deadline);
-  // Like CompleteAll, and the entries whose tails have changed are fetched again together, as long
-  // as that completes one in each second. `get` may return fewer entries, and empty ones.
-  using GetEntries =
-      std::function<absl::StatusOr<std::vector<v1::Entry>>(const std::vector<InodeId>&)>;
-  std::vector<absl::StatusOr<FileStatus>> CompleteInBatches(const std::vector<v1::Entry>& entries,
-                                                            const GetEntries& get);
+  // Completes the entries whose tails are unchanged, without a request to the master.
+  std::vector<absl::StatusOr<FileStatus>> CompleteUnchanged(const std::vector<v1::Entry>& entries);
   // Records one page of a directory listing, because a stat of each of its files may follow.
   void Listed(const std::vector<v1::Entry>& entries);
 
@@ -98,8 +94,6 @@ class StatusResolver {
   std::shared_ptr<PendingLength> RequestLength(const v1::Chunk& tail, Duration deadline) {
     return RequestLengths({&tail}, deadline).front();
   }
-  // Completes the entries whose tails are unchanged, without a request to the master.
-  std::vector<absl::StatusOr<FileStatus>> CompleteUnchanged(const std::vector<v1::Entry>& entries);
   absl::StatusOr<FileStatus> Finish(v1::Entry entry, std::shared_ptr<PendingLength> pending_length,
                                     Duration deadline, uint64_t seen = 0);
   // `seen` is the known size from before `entry` and `tail` were requested. Only a response to such

@@ -8,6 +8,7 @@
 #include "client/follow/log_files.h"
 #include "client/meta/file_status.h"
 #include "client/meta/path.h"
+#include "client/search/entry_completion.h"
 #include "common/log_chain.h"
 
 namespace appendfs {
@@ -115,15 +116,15 @@ void DirectoryPlan::Add(v1::PlanSearchResponse response) {
   for (v1::PlanSearchResponse::Directory& plan : *response.mutable_directories())
     for (v1::DirectoryEntry& entry : *plan.mutable_listing()->mutable_entries())
       entries.push_back(std::move(*entry.mutable_entry()));
-  const std::vector<absl::StatusOr<FileStatus>> statuses = cluster_.CompleteEntries(entries);
-  auto status = statuses.begin();
+  const std::vector<CompletedEntry> completed = CompleteEntries(cluster_, entries);
+  auto next = completed.begin();
   for (v1::PlanSearchResponse::Directory& plan : *response.mutable_directories()) {
     Directory directory{StatusOfAttributes(plan.attributes()),
                         {.end = true, .parent = InodeId(plan.listing().parent())}};
     for (const v1::DirectoryEntry& entry : plan.listing().entries()) {
       directory.listing.entries.push_back({entry.name(), InodeId(entry.inode()), entry.type()});
-      if (status->ok()) directory.listing.entries.back().status = **status;
-      ++status;
+      if (next->status.ok()) directory.listing.entries.back().status = *next->status;
+      ++next;
     }
     if (!plan.has_attributes() || plan.logs().logs_size() != plan.log_ids_size() ||
         plan.earlier().logs_size() != plan.log_ids_size())

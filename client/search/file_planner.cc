@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "client/meta/file_status.h"
+#include "client/search/entry_completion.h"
 #include "common/interruption.h"
 #include "common/util/crc32c.h"
 
@@ -81,11 +82,12 @@ absl::Status FilePlanner::PlanFrom(size_t first) {
   std::vector<v1::Entry> entries;
   for (int i = 0; i < std::min(asked, response->files_size()); ++i)
     entries.push_back(EntryOfPlan(response->files(i)));
-  const std::vector<absl::StatusOr<FileStatus>> statuses = cluster_.CompleteEntries(entries);
-  for (size_t i = 0; i < statuses.size(); ++i) {
+  std::vector<CompletedEntry> completed = CompleteEntries(cluster_, entries);
+  for (size_t i = 0; i < completed.size(); ++i) {
+    auto& [status, newer_plan] = completed[i];
     items_[first + i].is_planned = true;
-    if (statuses[i].ok() && statuses[i]->inode == items_[first + i].input.inode)
-      AddPlan(first + i, *response->mutable_files(static_cast<int>(i)), *statuses[i]);
+    if (status.ok() && status->inode == items_[first + i].input.inode)
+      AddPlan(first + i, *response->mutable_files(static_cast<int>(i)), *status);
   }
   return InterruptionStatus();
 }

@@ -2,6 +2,7 @@
 search_lib = static_library('appendfs_search',
   'chunk_search.cc',
   'directory_plan.cc',
+  'entry_completion.cc',
   'file_planner.cc',
   'file_search.cc',
   'follow_start.cc',

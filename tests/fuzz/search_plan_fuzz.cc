@@ -119,7 +119,7 @@ class RepeatingCluster final : public ReadingClient, public LogQueries, public S
     if (request.files().empty() ? plan.directories().empty() : plan.files().empty()) return Fail();
     return std::optional(plan);
   }
-  std::vector<absl::StatusOr<FileStatus>> CompleteEntries(
+  std::vector<absl::StatusOr<FileStatus>> AddLengths(
       const std::vector<v1::Entry>& entries) override {
     std::vector<absl::StatusOr<FileStatus>> statuses;
     for (const v1::Entry& entry : entries) statuses.emplace_back(StatusAtMaster(entry));

@@ -84,7 +84,7 @@ class ModelClient final : public cli::FakeClient, public LogQueries, public Sear
     if (!has_plans) return std::nullopt;
     return std::optional(appendfs::PlanSearch(ns_.tables(), request));
   }
-  std::vector<absl::StatusOr<FileStatus>> CompleteEntries(
+  std::vector<absl::StatusOr<FileStatus>> AddLengths(
       const std::vector<v1::Entry>& entries) override {
     std::vector<absl::StatusOr<FileStatus>> statuses;
     for (const v1::Entry& entry : entries) statuses.emplace_back(WithLength(entry));

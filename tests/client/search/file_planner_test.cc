@@ -37,7 +37,7 @@ class ScannedCluster final : public SearchQueries {
     }
     return std::optional(response);
   }
-  std::vector<absl::StatusOr<FileStatus>> CompleteEntries(
+  std::vector<absl::StatusOr<FileStatus>> AddLengths(
       const std::vector<v1::Entry>& entries) override {
     std::vector<absl::StatusOr<FileStatus>> statuses;
     for (const v1::Entry& entry : entries) statuses.emplace_back(StatusAtMaster(entry));

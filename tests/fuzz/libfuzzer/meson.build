@@ -29,6 +29,7 @@ fuzzed_sources = files(
   '../../../client/offline/offline_format.cc',
   '../../../client/offline/pending_paths.cc',
   '../../../client/search/directory_plan.cc',
+  '../../../client/search/entry_completion.cc',
   '../../../client/search/file_planner.cc',
   '../../../client/search/planned_file.cc',
   '../../../client/spool/journal.cc',
