@@ -86,8 +86,11 @@ absl::Status FilePlanner::PlanFrom(size_t first) {
   for (size_t i = 0; i < completed.size(); ++i) {
     auto& [status, newer_plan] = completed[i];
     items_[first + i].is_planned = true;
-    if (status.ok() && status->inode == items_[first + i].input.inode)
-      AddPlan(first + i, *response->mutable_files(static_cast<int>(i)), *status);
+    if (!status.ok() || status->inode != items_[first + i].input.inode) continue;
+    // A size is valid only for the chunks that it was found with. In an older plan it could reach
+    // past a seal, into bytes that a lagging replica has and the file does not.
+    AddPlan(first + i, newer_plan ? *newer_plan : *response->mutable_files(static_cast<int>(i)),
+            *status);
   }
   return InterruptionStatus();
 }
@@ -104,7 +107,6 @@ void FilePlanner::AddPlan(size_t index, v1::FilePlan& plan, FileStatus status) {
     if (end == status.size) break;
     const uint64_t rest = status.size - end;
     const uint64_t length = chunk.state() == v1::SEALED ? std::min(chunk.length(), rest) : rest;
-    // The file may have got another chunk while its length was fetched.
     const uint64_t most = chunk.state() == v1::OPEN ? chunk.capacity() : chunk.length();
     if (chunk.base_offset() != end || length > most || chunk.tier() == v1::TIER_COLD) return;
     if (length == 0) continue;

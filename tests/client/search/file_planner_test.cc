@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -30,17 +31,22 @@ class ScannedCluster final : public SearchQueries {
       chunk.set_handle(inode);
       chunk.set_state(v1::SEALED);
       chunk.set_length(text.size());
+      chunk.set_capacity(64 << 20);
       for (uint64_t server = 0; server < 3; ++server) {
         chunk.add_replicas()->set_address(StrCat(server));
         chunk.mutable_replicas()->rbegin()->set_server_id(server);
       }
+      change_plan(file);
     }
     return std::optional(response);
   }
   std::vector<absl::StatusOr<FileStatus>> AddLengths(
       const std::vector<v1::Entry>& entries) override {
     std::vector<absl::StatusOr<FileStatus>> statuses;
-    for (const v1::Entry& entry : entries) statuses.emplace_back(StatusAtMaster(entry));
+    for (const v1::Entry& entry : entries) {
+      statuses.emplace_back(StatusAtMaster(entry));
+      if (statuses.back()->growing) statuses.back() = MakeError(v1::STALE_EPOCH, "is fenced");
+    }
     return statuses;
   }
   void ScanChunks(std::vector<Scan>& scans) override {
@@ -52,6 +58,7 @@ class ScannedCluster final : public SearchQueries {
       std::string payload;
       for (int i = 0; i < scan.request.items_size() && payload.size() < (2 << 20); ++i) {
         v1::ScanResponse::Item& item = *scan.response.add_items();
+        scanned_lengths[scan.request.items(i).handle()] = scan.request.items(i).length();
         item.set_end(text.size());
         item.set_payload_bytes(static_cast<uint32_t>(text.size()));
         item.mutable_found()->set_searched(text.size());
@@ -65,13 +72,22 @@ class ScannedCluster final : public SearchQueries {
   }
 
   std::string text = "a line\n";
+  std::function<void(v1::FilePlan&)> change_plan = [](v1::FilePlan&) {};
   absl::Status master;
   std::chrono::milliseconds delay{0};
   std::set<std::string> dead, corrupt;
   int plans = 0, rounds = 0;
   std::map<std::string, int> requests;
+  std::map<uint64_t, uint64_t> scanned_lengths;  // by handle
   uint64_t sent_bytes = 0;
 };
+
+// The master knows the length of a chunk only once it is parked or sealed.
+void Unseal(v1::FilePlan& file, v1::ChunkState state) {
+  file.mutable_attributes()->clear_sealed_bytes();
+  file.mutable_chunks(0)->set_state(state);
+  if (state != v1::PARKED) file.mutable_chunks(0)->clear_length();
+}
 
 class FilePlannerTest : public testing::Test {
  protected:
@@ -106,6 +122,39 @@ TEST_F(FilePlannerTest, TenOrThreeThousandFiles_TakeOnePlanAndOneRound) {
     EXPECT_EQ(cluster_.plans, 1);
     EXPECT_EQ(cluster_.rounds, 1);
   }
+}
+
+TEST_F(FilePlannerTest, ChunksAreBeingParked_TakeOneMorePlan) {
+  for (const v1::ChunkState state : {v1::OPEN, v1::RECOVERING}) {
+    cluster_ = {};
+    cluster_.change_plan = [&](v1::FilePlan& file) {
+      Unseal(file, cluster_.plans == 1 ? state : v1::PARKED);
+    };
+    ExpectAllRead(1000);
+    EXPECT_EQ(cluster_.plans, 2);
+  }
+}
+
+// A replica that has missed the seal would serve the bytes beyond it, which no client was promised.
+TEST_F(FilePlannerTest, FileContinuesInANewChunk_OldChunkIsScannedOnlyToItsEnd) {
+  const uint64_t length = cluster_.text.size();
+  cluster_.change_plan = [&](v1::FilePlan& file) {
+    if (cluster_.plans == 1) return Unseal(file, v1::OPEN);
+    v1::Chunk next = file.chunks(0);
+    next.set_handle(2);
+    next.set_base_offset(length);
+    *file.add_chunks() = next;
+    file.mutable_attributes()->set_sealed_bytes(2 * length);
+  };
+  Plan(1);
+  EXPECT_NE(Take(1).value(), nullptr);
+  EXPECT_EQ(cluster_.scanned_lengths, (std::map<uint64_t, uint64_t>{{1, length}, {2, length}}));
+}
+
+TEST_F(FilePlannerTest, RecoveryDoesNotEnd_LeavesTheFileToTheCaller) {
+  cluster_.change_plan = [](v1::FilePlan& file) { Unseal(file, v1::RECOVERING); };
+  Plan(5);
+  EXPECT_EQ(Take(1).value(), nullptr);
 }
 
 TEST_F(FilePlannerTest, DeadAndCorruptReplicas_AreReplacedByTheThird) {
