@@ -267,6 +267,9 @@ class File {
   virtual absl::StatusOr<FileStatus> StatCurrent() { return Stat(); }
   // Returns the file's size if this client knows that the file can never grow again.
   virtual std::optional<uint64_t> final_size() const { return std::nullopt; }
+  // Returns false if the byte at `offset` is cold or no connected chunkserver has it, so that a
+  // read would be slow or fail.
+  virtual absl::StatusOr<bool> HasReplicaAt(FileOffset /*offset*/) { return true; }
 
   // --- reading by time -----------------------------------------------------
   // Finds the first record that was appended at `time_ns` (nanoseconds since the Unix epoch,

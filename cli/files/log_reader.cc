@@ -7,7 +7,6 @@
 #include "cli/files/time_options.h"
 #include "cli/support/access.h"
 #include "cli/support/paths.h"
-#include "client/search/decompressor.h"
 #include "client/search/file_planner.h"
 #include "client/search/file_search.h"
 
@@ -94,13 +93,8 @@ absl::Status LogReader::QueueFile(size_t index) {
                             FindTimedRange(*source.file, source.size, status, times_));
   const auto& [range, copy_mtime_ns] = timed;
   if (range.begin == source.size) return source.end_unknown;
-  absl::StatusOr<bool> is_encoded = IsEncoded(*source.file, source.size);
-  // If the end of the file is damaged, the range may still be readable. But the start must then
-  // show the format, because a search of compressed bytes would succeed without a match.
-  if (!is_encoded.ok())
-    is_encoded = IsEncoded(*source.file, std::min(source.size, Decompressor::kMagicBytes));
-  APPENDFS_RETURN_IF_ERROR(is_encoded.status());
-  if (*is_encoded) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_encoded, IsEncoded(*source.file, source.size));
+  if (is_encoded) {
     queued_.emplace_back(LogPart{source, range, /*is_encoded=*/true});
     return source.end_unknown;
   }
@@ -165,7 +159,10 @@ absl::Status LogReader::QueueLineStart(size_t index) {
     const ReadSource& source = *Open(index - 1);
     const absl::StatusOr<uint64_t> begin = FindLineStart(*source.file, source.size);
     if (!begin.ok()) return WithPath(source.path, begin.status());
-    if (*begin == source.size || IsEncoded(*source.file, source.size).value_or(false)) break;
+    if (*begin == source.size) break;
+    const absl::StatusOr<bool> is_encoded = IsEncoded(*source.file, source.size);
+    if (!is_encoded.ok()) return WithPath(source.path, is_encoded.status());
+    if (*is_encoded) break;
     fragments.push_front({.source = source, .range = {*begin, source.size}, .is_fragment = true});
     if (*begin > 0) break;
   }

@@ -57,6 +57,17 @@ absl::Status FileImpl::Flush() {
   return state_->appender->TakeFailure();
 }
 
+absl::StatusOr<bool> FileImpl::HasReplicaAt(FileOffset offset) {
+  const absl::StatusOr<Piece> piece =
+      state_->reader->Locate(offset.bytes(), /*refresh=*/false, Deadline());
+  // The byte is newer than the reader's list of chunks.
+  if (HasReason(piece.status(), v1::STALE_EPOCH)) return true;
+  APPENDFS_RETURN_IF_ERROR(piece.status());
+  return piece->chunk.tier() != v1::TIER_COLD &&
+         std::ranges::any_of(piece->chunk.replicas(),
+                             [](const auto& replica) { return !replica.address().empty(); });
+}
+
 absl::StatusOr<OffsetBounds> FileImpl::OffsetAtTime(uint64_t time_ns) {
   return TimeIndexReader(*state_->reader, Deadline()).OffsetAtTime(time_ns);
 }

@@ -63,6 +63,7 @@ class FileImpl final : public QueuedFile {
     return shared_.statuses.Get(state_->inode, state_->reader->Tail(), Deadline());
   }
   absl::StatusOr<FileStatus> StatCurrent() override;
+  absl::StatusOr<bool> HasReplicaAt(FileOffset offset) override;
   absl::StatusOr<OffsetBounds> OffsetAtTime(uint64_t time_ns) override;
   absl::StatusOr<std::vector<AppendTime>> AppendTimes(FileOffset begin, FileOffset end) override;
 

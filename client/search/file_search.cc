@@ -45,13 +45,15 @@ bool IsKnownText(const File& file) {
 
 absl::StatusOr<bool> IsEncoded(File& file, uint64_t size) {
   if (size == 0 || IsKnownText(file)) return false;
-  const uint64_t last_bytes = std::min<uint64_t>(size, 256);
-  APPENDFS_ASSIGN_OR_RETURN(Buffer bytes, file.Read(FileOffset(size - last_bytes), last_bytes));
-  if (size > last_bytes) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_start, file.HasReplicaAt(FileOffset(0)));
+  if (constexpr uint64_t kLastBytes = 256; !has_start && size > kLastBytes) {
+    APPENDFS_ASSIGN_OR_RETURN(const Buffer end,
+                              file.Read(FileOffset(size - kLastBytes), kLastBytes));
     const auto is_binary = [](unsigned char c) { return c < '\a' || (c > '\r' && c < 0x1b); };
-    if (std::ranges::none_of(bytes.view(), is_binary)) return false;
-    APPENDFS_ASSIGN_OR_RETURN(bytes, file.Read(FileOffset(0), Decompressor::kMagicBytes));
+    if (std::ranges::none_of(end.view(), is_binary)) return false;
   }
+  APPENDFS_ASSIGN_OR_RETURN(const Buffer bytes,
+                            file.Read(FileOffset(0), std::min(size, Decompressor::kMagicBytes)));
   return Decompressor::For(bytes.view()) != nullptr;
 }
 

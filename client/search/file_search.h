@@ -18,8 +18,8 @@ class LineJoiner;
 class PartJoiner;
 class Decompressor;
 
-// Returns true if the first `size` bytes of a file need a Decompressor. It reads the start, which
-// may be cold or lost, only if the end does not look like text.
+// Returns true if the first `size` bytes of a file need a Decompressor. The start decides. If that
+// is cold or lost, an end that looks like text is enough, so that a log's new lines stay readable.
 absl::StatusOr<bool> IsEncoded(File& file, uint64_t size);
 
 // Finds matching lines in files. Chunkservers search their own chunks, and lines that cross chunk

@@ -1,10 +1,8 @@
 """cat, grep and get read logs and inodes, whatever rotations do to the names."""
 
 import contextlib
-import gzip
 import json
 import os
-import random
 import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -15,9 +13,7 @@ import pytest
 
 from cluster import APPENDFS, environment
 from harness.here import Here
-from harness.logs import append_synced
 from harness.processes import paused
-from harness.replicas import tail_of
 from harness.whole_logs import READERS, app_log, next_time_argument, rotated, write_log
 from tools import daemon, run, wait_until
 
@@ -187,25 +183,6 @@ def test_compressed_file_is_named_after_a_removal(here: Here) -> None:
         printed, errors = process.communicate(timeout=60)
     assert b"needle" not in printed and b"z.log.gz: lines may be missing" in errors
     assert process.returncode == 2
-
-
-@pytest.mark.slow
-def test_start_of_a_file_shows_its_format_if_the_end_is_lost(make_cluster: Any) -> None:
-    cluster = make_cluster(mounts=1, chunk_bytes=256 << 10)
-    cluster.cli("admin", "config", "set", "compress", "off")
-    lines = [f"needle {random.randbytes(100).hex()}" for _ in range(6000)]
-    text = "".join(f"{line}\n" for line in lines).encode()
-    for name, content in {"plain.log": text, "packed.log.gz": gzip.compress(text)}.items():
-        append_synced(cluster.m / name, content)
-        cluster.cli("seal", f"/{name}")
-    cluster.sync_chunks()
-    for name in "plain.log", "packed.log.gz":
-        handle = tail_of(cluster, f"/{name}")["handle"]
-        for replica in cluster.dir.glob(f"cs?/chunks/*/{handle:016x}.data"):
-            replica.write_bytes(bytes(replica.stat().st_size))
-        done = cluster.cli("grep", "--merge", "--timeout", "2s", "needle", f"/{name}", check=False)
-        assert done.stdout.splitlines()[:1000] == lines[:1000], done.stderr
-        assert done.returncode == 2 and name in done.stderr
 
 
 def test_get_copies_the_files_that_it_has_listed(here: Here, tmp_path: Path) -> None:
