@@ -199,8 +199,8 @@ void ReplicaReader::TryNextReplica(const std::shared_ptr<PieceRead>& read) {
   }
   if (failed) {
     if (error.ok())
-      error = MakeError(v1::UNREACHABLE,
-                        StrCat("no replica of chunk=", piece.chunk.handle(), " is reachable"));
+      error = MakeError(v1::UNREACHABLE, StrCat("no intact replica of chunk=", piece.chunk.handle(),
+                                                " is reachable"));
     return std::move(failed)(error);
   }
   v1::ReadRequest request;

@@ -101,8 +101,8 @@ absl::StatusOr<TimeIndexReader::ChunkTimes> TimeIndexReader::ReadFromAnyReplica(
   request.set_known_length(piece.known_length);
   request.set_epoch(chunk.epoch());
   request.set_grant(chunk.grant());
-  absl::Status error =
-      MakeError(v1::UNREACHABLE, StrCat("chunk=", chunk.handle(), " has no reachable replica"));
+  absl::Status error = MakeError(
+      v1::UNREACHABLE, StrCat("no intact replica of chunk=", chunk.handle(), " is reachable"));
   bool has_old_server = false;
   std::optional<ChunkTimes> inexact;
   for (const v1::ServerAddress& replica : file_.shared().replicas.order().Order(piece)) {

@@ -22,18 +22,21 @@ absl::StatusOr<bool> TimedMatchReader::Next() {
 }
 
 absl::Status TimedMatchReader::SearchWindow() {
+  APPENDFS_RETURN_IF_ERROR(failure_);
   const uint64_t begin = unsearched_.begin;
   uint64_t end = unsearched_.end;
   // The matches that a plan has fetched are in memory anyway, and count against its limit.
   const auto* const planned = dynamic_cast<const PlannedFile*>(file_.get());
   is_planned_ = planned != nullptr && planned->HasSearched(unsearched_);
   if (!is_planned_ && end - begin > window_bytes_) {
-    APPENDFS_ASSIGN_OR_RETURN(const uint64_t line, FindLineStart(*file_, begin + window_bytes_));
+    // If those bytes cannot be read, the search reports that after the matches before them.
+    const uint64_t line = FindLineStart(*file_, begin + window_bytes_).value_or(begin);
     if (line > begin && line + (1 << 20) > begin + window_bytes_) end = line;
   }
   found_bytes_ = 0;
   const absl::Status searched = search_.RunLines(*file_, {begin, end}, *this).status();
-  if (found_bytes_ >= buffer_bytes_) {
+  if (found_bytes_ >= buffer_bytes_ || (!searched.ok() && !matches_.empty())) {
+    if (found_bytes_ < buffer_bytes_) failure_ = searched;
     unsearched_.begin = matches_.back().first + matches_.back().second.size();
     window_bytes_ = 2 * (unsearched_.begin - begin);
     return absl::OkStatus();

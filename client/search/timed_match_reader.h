@@ -44,6 +44,7 @@ class TimedMatchReader final : public TimedLines, private LineListener {
   bool is_planned_ = false;                               // the current window needs no request
   uint64_t found_bytes_ = 0;                              // in the current window
   std::deque<std::pair<uint64_t, std::string>> matches_;  // the current line is first
+  absl::Status failure_;  // of the window; it is returned after the matches
   AppendTimeCursor times_;
   AppendTime time_;
 };

@@ -49,6 +49,21 @@ def test_text_after_compressed_bytes_does_not_hide_them(here: Here, has_plan: bo
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("name, index", [("middle.log", 2), ("window.log", 3), ("end.log", -1),
+                                         ("end.log.gz", -1)])
+def test_merge_prints_the_lines_before_a_lost_chunk(own: Cluster, name: str, index: int) -> None:
+    """The first window of a merge ends in the fourth chunk."""
+    text = random_lines(8000)
+    append_synced(own.m / name, gzip.compress(text) if name.endswith(".gz") else text)
+    lose_chunk(own, f"/{name}", index)
+    plain, merged = (own.cli("grep", *form, "--timeout", "2s", "needle 0", f"/{name}", check=False)
+                     for form in ([], ["--merge"]))
+    assert len(plain.stdout.splitlines()) > 50 and merged.stdout == plain.stdout
+    for done in plain, merged:
+        assert done.returncode == 2 and name in done.stderr and "no intact replica" in done.stderr
+
+
+@pytest.mark.slow
 def test_new_lines_of_a_log_whose_start_is_lost_are_found(own: Cluster) -> None:
     append_synced(own.m / "start.log", random_lines(8000))
     since, recent = next_time_argument(), random_lines(10)
