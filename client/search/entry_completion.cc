@@ -10,13 +10,13 @@
 namespace appendfs {
 namespace {
 
-constexpr std::chrono::seconds kPatience{1};
+constexpr std::chrono::seconds kTimeout{1};
 
 }  // namespace
 
 std::vector<CompletedEntry> CompleteEntries(SearchQueries& cluster,
                                             const std::vector<v1::Entry>& entries) {
-  auto deadline = std::chrono::steady_clock::now() + kPatience;
+  auto deadline = std::chrono::steady_clock::now() + kTimeout;
   std::vector<CompletedEntry> all;
   std::vector<size_t> changed;
   for (absl::StatusOr<FileStatus>& status : cluster.AddLengths(entries)) {
@@ -43,7 +43,7 @@ std::vector<CompletedEntry> CompleteEntries(SearchQueries& cluster,
         remaining.push_back(changed[i]);
       } else if (statuses[i]->inode == InodeId(entries[changed[i]].attributes().inode())) {
         all[changed[i]] = {statuses[i], std::move(plans[static_cast<int>(i)])};
-        deadline = std::chrono::steady_clock::now() + kPatience;
+        deadline = std::chrono::steady_clock::now() + kTimeout;
       }
     }
     changed = std::move(remaining);
