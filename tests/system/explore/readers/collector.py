@@ -6,6 +6,7 @@ With a cursor file, it exits when it has caught up, and reopens its follower eve
 
 import itertools
 import os
+import signal
 import sys
 from pathlib import Path
 
@@ -33,12 +34,18 @@ def print_gaps(follower: appendfs.Follower, known: int = 0) -> int:
 
 
 def main(function: str, path: str, cursor_file: str = "") -> None:
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCONT])  # so that it stays pending
     client = appendfs.connect()
     if not cursor_file:
         follower = getattr(client, function)(path, wait=WAIT_SECONDS)
         gaps = 0
         while True:
-            print_lines(follower, path)
+            try:
+                print_lines(follower, path)
+            except OSError:
+                # A call that SIGSTOP has held beyond its timeout fails, and the next one goes on.
+                if not signal.sigtimedwait([signal.SIGCONT], 0):
+                    raise
             gaps = print_gaps(follower, gaps)
     saved, count = Path(cursor_file), LINES_PER_CURSOR
     while count == LINES_PER_CURSOR:
