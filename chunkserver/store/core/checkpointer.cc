@@ -113,8 +113,10 @@ absl::Status Checkpointer::CheckpointAll() {
     absl::MutexLock lock(&store_.mutex);
     upto = store_.completed;
     handles.assign(store_.dirty.begin(), store_.dirty.end());
-    if (upto == store_.checkpointed && handles.empty() && store_.removals.empty())
+    if (upto == store_.checkpointed && handles.empty() && store_.removals.empty()) {
+      store_.journal->Trim(upto + 1);  // a mark may have left a segment since the last checkpoint
       return absl::OkStatus();
+    }
   }
   APPENDFS_RETURN_IF_ERROR(CheckpointInSteps(std::move(handles)));
   APPENDFS_RETURN_IF_ERROR(store_.CheckIsOurs());

@@ -263,6 +263,9 @@ void GroupCommitter::CompleteChange(PendingGroup::Change& change, uint64_t seque
     if (change.replica) {
       store_.unapplied_bytes -= change.replica->unapplied();
       store_.CountCompressed(*change.replica, -1);
+      // Unused chunks are deleted all the time, and must not cost a checkpoint.
+      if (change.replica->length() > 0 || change.replica->cuts() > 0 || change.replica->damaged())
+        store_.journal->OnDeleted(change.replica->sequence());
     }
     store_.replicas.erase(handle);
     store_.deleted.Add(handle);

@@ -158,6 +158,9 @@ absl::StatusOr<std::unique_ptr<StoreCore>> StoreCore::Open(FileSystem& fs, const
   // Persist any damage now, so that it outlives the journal records that revealed it. This also
   // replaces an unreadable checkpoint file before any change is acknowledged.
   if (core->found_damage_) APPENDFS_RETURN_IF_ERROR(ignore_full_disk(core->Checkpoint()));
+  LOG_IF(WARNING, core->found_damage_)
+      << "the journal may still hold data of deleted files: " << core->directory()
+      << " was damaged; restart after the repair";
   return core;
 }
 
@@ -275,11 +278,25 @@ absl::Status StoreCore::MakeSegment() {
   return status;
 }
 
-absl::Status StoreCore::EraseFreeSegments() {
+void StoreCore::BeginErasure() {
   // Groups that could not be replayed may have this disk's only copy of acknowledged appends.
-  if (found_damage_)
-    return MakeError(v1::NOT_READY, StrCat(directory(), " was damaged; restart after the repair"));
-  return store_.journal->EraseFreeSegments();
+  if (!found_damage_) store_.journal->BeginErasure();
+}
+
+absl::StatusOr<bool> StoreCore::ContinueErasure() {
+  {
+    // An overwrite takes new blocks while a snapshot has the old ones. The store needs its reserve
+    // for checkpoints and deletions.
+    absl::MutexLock lock(&store_.mutex);
+    APPENDFS_RETURN_IF_ERROR(store_.failed);
+    if (store_.out_of_space || store_.space.available_bytes <= store_.options.reserved_bytes)
+      return false;
+  }
+  const absl::StatusOr<bool> has_erased = store_.journal->EraseSegment();
+  APPENDFS_RETURN_IF_ERROR(store_.FailUnlessFull(has_erased.status()));
+  if (*has_erased || !store_.journal->ErasureAwaitsTrim()) return *has_erased;
+  APPENDFS_RETURN_IF_ERROR(Checkpoint());
+  return !store_.journal->ErasureAwaitsTrim();
 }
 
 absl::Status StoreCore::RefreshSpace() {

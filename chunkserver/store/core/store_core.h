@@ -26,7 +26,8 @@ namespace appendfs {
 // simulator runs the same code on simulated disks that ThreadedChunkStore runs in production. All
 // methods are thread-safe, except that each of these sets must be called by a single thread:
 //  - PrepareGroup, CommitGroup, CompleteGroup, MarkIdle;
-//  - Apply, Checkpoint, RemoveDeleted, HasRemovals, FinishImport, FinishCompression;
+//  - Apply, Checkpoint, RemoveDeleted, HasRemovals, ContinueErasure, FinishImport,
+//    FinishCompression;
 //  - MakeSegment.
 // The lock protects only memory and is never held during file I/O.
 class StoreCore {
@@ -151,8 +152,12 @@ class StoreCore {
   bool HasRemovals() const { return deleter_.HasRemovals(); }
   bool WantsSegment() const { return store_.journal->WantsSegment(); }
   absl::Status MakeSegment();
-  // See Journal. Must be called before any other thread uses the store.
-  absl::Status EraseFreeSegments();
+  // Starts to erase the replicas that were deleted so far from the journal. If the journal has any
+  // of their data, that costs a checkpoint.
+  void BeginErasure();
+  // Takes the next step of the erasure. Returns false if it is complete, or has to wait: for the
+  // next group or mark, or for free space.
+  absl::StatusOr<bool> ContinueErasure();
   // Updates the free space, and checks that the directory still exists and belongs to this store.
   absl::Status RefreshSpace();
 

@@ -29,6 +29,9 @@ constexpr uint64_t kWakeBackground = 8 << 20;
 // does not fill memory and the journal.
 constexpr Duration kRemovalSlice = milliseconds(50);
 constexpr Duration kSegmentRetry = milliseconds(1000);
+// Deleted data leaves the journal within a minute. The deletions of one interval share a
+// checkpoint.
+constexpr Duration kErasureInterval = std::chrono::seconds(20);
 // At shutdown, queued changes are rejected after this many waits of kIdle without progress.
 constexpr int kMaxRoundsStuck = 200;
 
@@ -43,10 +46,6 @@ absl::StatusOr<std::unique_ptr<ChunkStore>> ChunkStore::Open(FileSystem& fs, con
 absl::StatusOr<std::unique_ptr<ThreadedChunkStore>> ThreadedChunkStore::Open(
     FileSystem& fs, const Clock& clock, std::string directory, const StoreOptions& options) {
   APPENDFS_ASSIGN_OR_RETURN(auto core, StoreCore::Open(fs, clock, std::move(directory), options));
-  // A clean stop frees all segments, so a restart removes a purged secret from the journal. A disk
-  // that is too full for this can still serve reads.
-  if (const absl::Status erased = core->EraseFreeSegments(); !erased.ok())
-    LOG(WARNING) << "the journal may still hold data of deleted files: " << erased.message();
   return std::make_unique<ThreadedChunkStore>(std::move(core), clock, options);
 }
 
@@ -264,7 +263,7 @@ absl::Status ThreadedChunkStore::CommitGroup(PendingGroup& group) {
 
 void ThreadedChunkStore::BackgroundLoop() {
   pthread_setname_np(pthread_self(), "checkpoints");
-  Duration all_applied = clock_.Monotonic();
+  Duration all_applied = clock_.Monotonic(), erasure_began = all_applied;
   for (bool stop = false; !stop;) {
     const bool signaled = background_wakeup_.Wait(kBackgroundTick);
     {
@@ -286,9 +285,15 @@ void ThreadedChunkStore::BackgroundLoop() {
     }
     const bool checkpoint = status.ok() && (stop || core_->CheckpointIsDue());
     if (checkpoint) status = core_->Checkpoint();
-    LOG_IF(WARNING, stop && !status.ok())
-        << "the journal may still hold data of deleted files after the next start: "
-        << status.message();
+    if (now - erasure_began >= kErasureInterval) {
+      erasure_began = now;
+      core_->BeginErasure();
+    }
+    if (status.ok() && !stop) {
+      const absl::StatusOr<bool> continues = core_->ContinueErasure();
+      if (continues.value_or(false)) background_wakeup_.Signal();
+      status = continues.status();
+    }
     if (HasReason(status, v1::NO_SPACE) || HasReason(status, v1::NOT_READY)) {
       LOG_EVERY_N(WARNING, 100) << "chunk files cannot be written: " << status.message();
     }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <span>
 
-#include "absl/functional/function_ref.h"
 #include "chunkserver/store/layout.h"
 #include "common/planted.h"
 #include "common/str_cat.h"
@@ -15,6 +14,8 @@ namespace {
 // The journal may have this many segments even if they exceed max_bytes, so that one can be written
 // while another is ready.
 constexpr size_t kMinSegments = 4;
+// The oldest sequence of a segment without any records or payloads.
+constexpr uint64_t kNoGroups = UINT64_MAX;
 
 // Reads as much of a segment as is readable. Unreadable ranges stay zero and show up as missing
 // groups.
@@ -27,25 +28,23 @@ std::string ReadReadable(const File& file, uint64_t bytes) {
   return content;
 }
 
-// Zeroes everything in a segment but the group headers. Writes only the parts that change.
-absl::Status EraseGroupBodies(File& file, uint64_t bytes, uint64_t journal_id,
-                              absl::FunctionRef<absl::Status()> may_write) {
+// Zeroes everything in a segment but the group headers. Writes only the parts that change, and
+// those that are unreadable.
+absl::Status EraseGroupBodies(File& file, uint64_t bytes, uint64_t journal_id) {
   constexpr uint64_t kPartBytes = 256 << 10;
   static_assert(kPartBytes % layout::kGroupAlignment == 0);
   std::string buffer(kPartBytes, '\0'), erased;
   bool has_written = false;
   for (uint64_t offset = 0; offset < bytes; offset += kPartBytes) {
-    APPENDFS_ASSIGN_OR_RETURN(const size_t length, file.Read(offset, buffer.data(),
-                                                             std::min(kPartBytes, bytes - offset)));
-    const std::string_view part(buffer.data(), length);
-    erased.assign(length, '\0');
-    for (size_t at = 0; at + GroupHeader::kBytes <= length; at += layout::kGroupAlignment) {
+    erased.assign(std::min(kPartBytes, bytes - offset), '\0');
+    const std::string_view part(buffer.data(),
+                                file.Read(offset, buffer.data(), erased.size()).value_or(0));
+    for (size_t at = 0; at + GroupHeader::kBytes <= part.size(); at += layout::kGroupAlignment) {
       const auto header = GroupHeader::Decode(part.substr(at, GroupHeader::kBytes));
       if (header && header->journal_id == journal_id)
         part.copy(&erased[at], GroupHeader::kBytes, at);
     }
     if (erased == part) continue;
-    APPENDFS_RETURN_IF_ERROR(may_write());
     APPENDFS_RETURN_IF_ERROR(file.Write(offset, erased));
     has_written = true;
   }
@@ -237,6 +236,9 @@ void Journal::StartAt(uint64_t next, uint64_t previous) {
   absl::MutexLock lock(&mutex_);
   next_ = next;
   written_ = durable_ = previous;
+  // A torn group must not keep its segment from being freed and erased.
+  for (const auto& segment : segments_)
+    segment->last_sequence = std::min(segment->last_sequence, previous);
 }
 
 void Journal::SkipTo(uint64_t next) {
@@ -258,19 +260,32 @@ bool Journal::MayGrow() const {
 
 uint64_t Journal::AvailableBytes() const {
   absl::MutexLock lock(&mutex_);
-  return std::max(current_ ? current_->bytes - position_ : 0, LargestFree());
+  return std::max(RoomInCurrent(), LargestFree());
+}
+
+Journal::Segment* Journal::FindFree(uint64_t bytes) const {
+  Segment* found = nullptr;
+  for (const auto& segment : segments_) {
+    if (segment->use != Segment::Use::kFree || segment->bytes < bytes) continue;
+    if (!IsDoomed(*segment)) return segment.get();
+    if (found == nullptr) found = segment.get();
+  }
+  return found;
+}
+
+bool Journal::LeavesDoomed(uint64_t bytes) const {
+  // A failed group must first be overwritten, or a replay could find it.
+  if (current_ == nullptr || !IsDoomed(*current_) || has_failed_) return false;
+  const Segment* const next = FindFree(bytes);
+  return next != nullptr && !IsDoomed(*next);
 }
 
 Journal::Segment& Journal::SegmentFor(uint64_t bytes) {
-  if (current_ && current_->bytes - position_ >= bytes) return *current_;
+  if (RoomInCurrent() >= bytes && !LeavesDoomed(bytes)) return *current_;
   if (current_) current_->use = Segment::Use::kLive;
-  for (const auto& segment : segments_) {
-    if (segment->use != Segment::Use::kFree || segment->bytes < bytes) continue;
-    current_ = segment.get();
-    current_->use = Segment::Use::kCurrent;
-    position_ = 0;
-    break;
-  }
+  current_ = FindFree(bytes);
+  current_->use = Segment::Use::kCurrent;
+  position_ = 0;
   return *current_;
 }
 
@@ -280,7 +295,13 @@ absl::Status Journal::Write(GroupWriter& group) {
   uint64_t position;
   {
     absl::MutexLock lock(&mutex_);
+    // The erasure may have taken the free segment that AvailableBytes had counted.
+    const auto has_room = [&]() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+      return RoomInCurrent() >= group.aligned_bytes() || FindFree(group.aligned_bytes());
+    };
+    mutex_.Await(absl::Condition(&has_room));
     segment = &SegmentFor(group.aligned_bytes());
+    segment->oldest_sequence = std::min(segment->oldest_sequence, next_);
     header = {
         .journal_id = journal_id_, .sequence = next_, .previous = written_, .durable = durable_};
     position = position_;
@@ -312,8 +333,7 @@ absl::Status Journal::WriteMark() {
   {
     absl::MutexLock lock(&mutex_);
     const uint64_t bytes = mark.aligned_bytes();
-    if (!MarkIsDue() || (current_->bytes - position_ < bytes && LargestFree() < bytes))
-      return absl::OkStatus();
+    if (!MarkIsDue() || (RoomInCurrent() < bytes && LargestFree() < bytes)) return absl::OkStatus();
     segment = &SegmentFor(bytes);
     // A mark has no sequence number of its own, so losing it leaves no gap.
     header = {
@@ -335,7 +355,8 @@ absl::Status Journal::WriteMark() {
 }
 
 bool Journal::MarkIsDue() const {
-  return current_ != nullptr && durable_ == written_ && (marked_ != durable_ || has_failed_);
+  return current_ != nullptr && durable_ == written_ &&
+         (marked_ != durable_ || has_failed_ || LeavesDoomed(layout::kGroupAlignment));
 }
 
 bool Journal::WantsMark() const {
@@ -365,6 +386,7 @@ void Journal::Request(uint64_t bytes) {
 
 absl::Status Journal::MakeSegment() {
   auto segment = std::make_unique<Segment>();
+  segment->oldest_sequence = kNoGroups;
   {
     absl::MutexLock lock(&mutex_);
     segment->path = StrCat(directory_, "/", layout::SegmentName(next_number_++));
@@ -415,27 +437,42 @@ void Journal::Trim(uint64_t first_live) {
       segment->use = Segment::Use::kFree;
 }
 
-absl::Status Journal::EraseFreeSegments() {
-  // An overwrite takes new blocks while a snapshot has the old ones. The store needs the last free
-  // blocks for checkpoints and deletions.
-  APPENDFS_ASSIGN_OR_RETURN(const FileSystem::Space before, fs_.GetSpace(directory_));
-  const auto may_write = [&]() -> absl::Status {
-    APPENDFS_ASSIGN_OR_RETURN(const FileSystem::Space now, fs_.GetSpace(directory_));
-    if (now.available_bytes >= before.available_bytes / 2) return absl::OkStatus();
-    return MakeError(v1::NO_SPACE, StrCat(directory_, ": erasing would fill the disk"));
-  };
-  std::vector<Segment*> unused;
+void Journal::OnDeleted(uint64_t sequence) {
+  absl::MutexLock lock(&mutex_);
+  deleted_below_ = std::max(deleted_below_, sequence + 1);
+}
+
+void Journal::BeginErasure() {
+  absl::MutexLock lock(&mutex_);
+  erase_below_ = deleted_below_;
+}
+
+absl::StatusOr<bool> Journal::EraseSegment() {
+  Segment* segment = nullptr;
   {
     absl::MutexLock lock(&mutex_);
-    for (const auto& segment : segments_)
-      if (segment->use == Segment::Use::kFree) unused.push_back(segment.get());
+    for (const auto& one : segments_)
+      if (!segment && one->use == Segment::Use::kFree && IsDoomed(*one)) segment = one.get();
+    if (!segment) return false;
+    segment->use = Segment::Use::kErasing;
   }
-  for (Segment* const segment : unused)
-    if (const absl::Status status =
-            EraseGroupBodies(*segment->file, segment->bytes, journal_id_, may_write);
-        !status.ok())
-      return Reopen(*segment, status);
-  return absl::OkStatus();
+  absl::Status status = EraseGroupBodies(*segment->file, segment->bytes, journal_id_);
+  if (!status.ok()) status = Reopen(*segment, status);
+  absl::MutexLock lock(&mutex_);
+  segment->use = Segment::Use::kFree;
+  APPENDFS_RETURN_IF_ERROR(status);
+  segment->oldest_sequence = kNoGroups;
+  return true;
+}
+
+bool Journal::ErasureAwaitsTrim() const {
+  absl::MutexLock lock(&mutex_);
+  // One checkpoint serves all segments, unless the writer needs one of them to move on.
+  if (current_ && IsDoomed(*current_) && LargestFree() > 0) return false;
+  return std::ranges::any_of(segments_,
+                             [this](const auto& one) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+                               return one->use == Segment::Use::kLive && IsDoomed(*one);
+                             });
 }
 
 uint64_t Journal::live_bytes() const {

@@ -82,7 +82,8 @@ class Journal {
   absl::Status Write(GroupWriter& group);
   // Durably writes a mark, which records that the last group is durable. Replay can then
   // distinguish corruption of that group from a torn write, and ignores any group that failed after
-  // it. Does nothing if the mark already exists or the journal has no space.
+  // it. Does nothing if the mark already exists or the journal has no space. An idle journal also
+  // leaves a doomed segment with a mark.
   absl::Status WriteMark();
   // Returns true if WriteMark has a mark to write.
   bool WantsMark() const;
@@ -98,10 +99,21 @@ class Journal {
   absl::Status MakeSegment();
   // Releases the groups before `first_live`, so that their segments can be reused.
   void Trim(uint64_t first_live);
-  // Overwrites the records and payloads in free segments with zeros, because they may belong to
-  // deleted files. Group headers stay, as evidence of what was durable. Must be called after Scan,
-  // and before any other thread uses the journal.
-  absl::Status EraseFreeSegments();
+
+  // --- Erasing the data of deleted replicas. A segment is *doomed* while it may hold a group that
+  // is being erased. The writer leaves a doomed segment, Trim frees it, and EraseSegment zeroes it.
+
+  // Notes that the groups up to `sequence` may hold deleted data.
+  void OnDeleted(uint64_t sequence);
+  // Dooms the segments with such groups. Those that an earlier process has written always count.
+  void BeginErasure();
+  // Overwrites the records and payloads in one free, doomed segment with zeros. Group headers stay,
+  // as evidence of what was durable. Returns false if there is no such segment. Called by the
+  // thread that calls Trim.
+  absl::StatusOr<bool> EraseSegment();
+  // Returns true if the erasure cannot continue until Trim has freed a doomed segment.
+  bool ErasureAwaitsTrim() const;
+
   uint64_t live_bytes() const;  // bytes that a replay would read
   bool full() const;            // no free segment is large enough, and the journal cannot grow
 
@@ -110,8 +122,11 @@ class Journal {
     std::string path;
     std::shared_ptr<File> file;  // the segment file; reopened after NO_SPACE
     uint64_t bytes = 0;
-    enum class Use { kFree, kLive, kCurrent } use = Use::kFree;
+    enum class Use { kFree, kLive, kCurrent, kErasing } use = Use::kFree;
     uint64_t last_sequence = 0;
+    // No older group is left in the file, whose end keeps the groups of its earlier uses. 0 if that
+    // is unknown.
+    uint64_t oldest_sequence = 0;
   };
 
   Journal(FileSystem& fs, std::string directory, uint64_t journal_id, const Options& options)
@@ -123,10 +138,20 @@ class Journal {
   absl::Status Reopen(Segment& segment, const absl::Status& why);
   // Reads the bytes [from, to) of a group from its segment.
   absl::StatusOr<std::string> ReadAt(const GroupRef& group, uint64_t from, uint64_t to) const;
+  uint64_t RoomInCurrent() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return current_ ? current_->bytes - position_ : 0;
+  }
   uint64_t LargestFree() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool MayGrow() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   bool MarkIsDue() const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   absl::Status MakeFile(Segment& segment);
+  bool IsDoomed(const Segment& segment) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_) {
+    return segment.oldest_sequence < erase_below_;
+  }
+  // Returns a free segment of at least `bytes`, if possible one that is not doomed, or null.
+  Segment* FindFree(uint64_t bytes) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  // Returns true if the next write of `bytes` leaves the current segment because that is doomed.
+  bool LeavesDoomed(uint64_t bytes) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   Segment& SegmentFor(uint64_t bytes) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
   FileSystem& fs_;
@@ -152,6 +177,8 @@ class Journal {
   uint64_t marked_ ABSL_GUARDED_BY(mutex_) = 0;  // `durable` in the last header written
   // True if the last group write failed. The failed group at `position_` may still look intact.
   bool has_failed_ ABSL_GUARDED_BY(mutex_) = false;
+  uint64_t deleted_below_ ABSL_GUARDED_BY(mutex_) = 1;  // see OnDeleted
+  uint64_t erase_below_ ABSL_GUARDED_BY(mutex_) = 0;    // its value at the last BeginErasure
 };
 
 }  // namespace appendfs

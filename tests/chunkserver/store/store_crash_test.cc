@@ -1,7 +1,7 @@
 // A randomized crash test. It makes random changes to several chunks, injects power failures and
 // kills at random operations (during group commits, checkpoints, segment reuse, imports,
-// compressions, removals and startup), and compares the result with a model. It prints the seed on
-// failure. APPENDFS_SEED=n replays one seed, and APPENDFS_SEEDS=n runs n seeds.
+// erasures, compressions, removals and startup), and compares the result with a model. It prints
+// the seed on failure. APPENDFS_SEED=n replays one seed, and APPENDFS_SEEDS=n runs n seeds.
 
 #include <glog/logging.h>
 #include <gtest/gtest.h>
@@ -66,11 +66,6 @@ class CrashRun {
   std::string Start() {
     for (;;) {
       auto core = StoreCore::Open(fs_, clock_, "/s/dir", options_);
-      if (core.ok()) {
-        // The server ignores a failure too.
-        (*core)->EraseFreeSegments().IgnoreError();
-        if (fs_.power_is_off()) core = MakeError(v1::INPUT_OUTPUT, "the power failed");
-      }
       if (core.ok()) {
         core_ = *std::move(core);
         // No chunk file is open, so these writeback errors go unreported.
@@ -164,7 +159,7 @@ class CrashRun {
   }
 
   std::string Step() {
-    switch (random_() % 17) {
+    switch (random_() % 20) {
       case 0:
       case 1:
       case 2:
@@ -181,6 +176,9 @@ class CrashRun {
       case 13: return ReadSome();
       case 14: return Chance(4) ? CheckAgainst(model_) : "";
       case 15: return Compress();
+      case 16: core_->BeginErasure(); return "";
+      case 17:
+      case 18: return Outcome(core_->ContinueErasure().status());
       default: return Chance(4) ? Close() : "";
     }
   }
@@ -289,7 +287,9 @@ class CrashRun {
       absl::Status committed = core_->CommitGroup(*group);
       // Simulate the background thread running between commit and completion.
       if (committed.ok() && !armed_ && Chance(8)) {
-        const absl::Status status = Chance(2) ? core_->Apply(1) : core_->Checkpoint();
+        const absl::Status status = Chance(3)   ? core_->ContinueErasure().status()
+                                    : Chance(2) ? core_->Apply(1)
+                                                : core_->Checkpoint();
         if (!status.ok() && !IsFull(status)) return status.ToString();
       }
       std::vector<StoreChange> taken;

@@ -228,44 +228,6 @@ TEST_F(StoreDamageTest, Journal_LastGroupBadButMarkedDurable_IsDamage) {
   EXPECT_TRUE(State(kA).damaged);
 }
 
-TEST_F(StoreDamageTest, Journal_ErasingFreeSegments_KeepsTheLiveGroups) {
-  Create(kA);
-  Append(kA, "checkpointed ");
-  ASSERT_TRUE(core_->Checkpoint().ok());
-  std::string expected = "checkpointed ";
-  for (int start = 0; start < 3; ++start) {
-    CrashAndOpen();
-    ASSERT_TRUE(core_->EraseFreeSegments().ok());
-    Append(kA, "live ");
-    expected += "live ";
-  }
-  CrashAndOpen();
-  EXPECT_FALSE(State(kA).damaged);
-  EXPECT_EQ(Fetch(kA), expected);
-}
-
-TEST_F(StoreDamageTest, Journal_ThatWasNotReplayed_IsNotErased) {
-  Create(kA);
-  Append(kA, "only in the journal");
-  core_ = nullptr;
-  ASSERT_TRUE(fs_.FlipBit(layout::CheckpointPath(kDirectory), 12, 0).ok());
-  Open();
-  EXPECT_TRUE(HasReason(core_->EraseFreeSegments(), v1::NOT_READY));
-}
-
-TEST_F(StoreDamageTest, Journal_ErasingTakesSpace_StopsBeforeTheDiskIsFull) {
-  Create(kA);
-  for (int i = 0; i < 40; ++i) Append(kA, std::string(3000, 'x'));  // several segments
-  ASSERT_TRUE(core_->Checkpoint().ok());
-  Reopen();
-  fs_.DuringNextSync([this] {
-    fs_.SetSpace(layout::JournalDirectory(kDirectory),
-                 {.total_bytes = 1 << 30, .available_bytes = 4096});
-  });
-  EXPECT_TRUE(HasReason(core_->EraseFreeSegments(), v1::NO_SPACE));
-  EXPECT_TRUE(core_->EraseFreeSegments().ok());  // a full disk that overwrites in place
-}
-
 TEST_F(StoreDamageTest, Journal_LastGroupBadButMarked_IsDamageAfterAPowerFailureToo) {
   Create(kA);
   Append(kA, "kept");

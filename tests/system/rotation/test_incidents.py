@@ -94,8 +94,7 @@ def test_a_secret_was_logged(mount: LoggerMount) -> None:
         mount.await_drained()
         assert cluster.cli("trash", "restore", "/hosts", check=False).returncode != 0
         assert cluster.cli("cat", f"{LOG}*").stdout == "after\n"
-        wait_until(lambda: places() == {"cs/journal"})
+        wait_until(lambda: not places(), 60, "the journals are erased")
     cluster.stop()
     cluster.start()
     assert cluster.cli("cat", LOG).stdout == "after\n"
-    wait_until(lambda: not places())
