@@ -19,18 +19,17 @@
 namespace appendfs {
 namespace {
 
-// Fetches the time index of the bytes [from, length) of another server's replica. The bytes before
-// `from` are covered by the first span. Returns NOT_SUPPORTED if that server has no time indexes.
+// Fetches the time index of the first `length` bytes of another server's replica. Returns
+// NOT_SUPPORTED if that server has no time indexes.
 absl::StatusOr<TimeIndex> FetchTimeIndex(ChunkFetcher& fetcher, const std::string& address,
-                                         ChunkHandle handle, Epoch epoch, uint64_t from,
-                                         uint64_t length) {
+                                         ChunkHandle handle, Epoch epoch, uint64_t length) {
   v1::TimeIndexRequest request;
   request.set_handle(handle.value());
   request.set_epoch(epoch.value());
   request.set_known_length(length);
   request.set_limit(UINT32_MAX);
   TimeIndex index;
-  for (uint64_t at = from; at < length; at = index.length()) {
+  for (uint64_t at = 0; at < length; at = index.length()) {
     request.set_offset(at);
     const absl::StatusOr<v1::TimeIndexResponse> page = fetcher.FetchTimes(address, request);
     // This is how a server of an older release refuses a call that it does not know.
@@ -49,6 +48,18 @@ absl::StatusOr<TimeIndex> FetchTimeIndex(ChunkFetcher& fetcher, const std::strin
   }
   index.TruncateTo(length);
   return index;
+}
+
+// Returns true if the two indexes have different exact times for some byte.
+bool TimesConflict(const TimeIndex& one, const TimeIndex& other) {
+  const std::vector<TimeIndex::Span> ours = one.spans(), theirs = other.spans();
+  for (auto a = ours.begin(), b = theirs.begin(); a != ours.end() && b != theirs.end();) {
+    if (a->exact && b->exact && a->second != b->second) return true;
+    const uint64_t end = std::min(a->end, b->end);
+    if (a->end == end) ++a;
+    if (b->end == end) ++b;
+  }
+  return false;
 }
 
 }  // namespace
@@ -143,15 +154,29 @@ absl::StatusOr<uint32_t> ReplicaReconciler::ConformLocked(const ConformCommand& 
       return Replace(command);
     }
   }
-  return ConformPresent(command, held);
+  return ConformPresent(command, *promised);
 }
 
-// Conforms an open replica that has `held` bytes and has promised the command's epoch.
+// Conforms an open replica that has promised the command's epoch.
 absl::StatusOr<uint32_t> ReplicaReconciler::ConformPresent(const ConformCommand& command,
-                                                           uint64_t held) {
+                                                           const ReplicaState& state) {
   const ChunkHandle handle = command.identity.handle;
+  const uint64_t held = state.durable_length;
+  // A copy from an abandoned recovery can pass the checksum: the chunk has continued without its
+  // last batches, and their clients have sent them again. Only the append times differ then.
+  size_t first = 0;
+  absl::StatusOr<TimeIndex> times = TimeIndex();
+  if (held != command.length || state.mtime_ns != command.mtime_ns)
+    times = FetchTimes(command.Source(), first);
+  if (times.ok() && times->length() > 0 &&
+      TimesConflict(store_.ReadTimeIndex(handle).value_or(TimeIndex()), *times)) {
+    LOG(WARNING) << "chunk=" << handle << " epoch=" << command.epoch
+                 << " has other append times than the other replicas; replacing it with a new copy";
+    return Replace(command);
+  }
   if (held < command.length) {
-    absl::Status status = AppendMissing(command, held);
+    absl::Status status =
+        times.ok() ? AppendMissing(command, held, *std::move(times), first) : times.status();
     if (!status.ok()) {
       engine_.commands().Reload(handle);
       return status;
@@ -187,12 +212,10 @@ absl::StatusOr<bool> ReplicaReconciler::HasSha256(const ConformCommand& command)
   return false;
 }
 
-absl::Status ReplicaReconciler::AppendMissing(const ConformCommand& command, uint64_t held) {
-  const CopySource source = command.Source();
-  size_t first = 0;
-  APPENDFS_ASSIGN_OR_RETURN(TimeIndex times, FetchTimes(source, held, first));
+absl::Status ReplicaReconciler::AppendMissing(const ConformCommand& command, uint64_t held,
+                                              TimeIndex times, size_t first) {
   times.ExtendInexact(command.length, command.mtime_ns);
-  return FetchAll(source, held, first, [&](uint64_t offset, const FetchedBytes& bytes) {
+  return FetchAll(command.Source(), held, first, [&](uint64_t offset, const FetchedBytes& bytes) {
     return AppendSpans(command, times, offset, bytes.payload);
   });
 }
@@ -219,8 +242,7 @@ absl::Status ReplicaReconciler::AppendSpans(const ConformCommand& command, const
   return ApplyAndWait(std::move(batches));
 }
 
-absl::StatusOr<TimeIndex> ReplicaReconciler::FetchTimes(const CopySource& source, uint64_t from,
-                                                        size_t& first) {
+absl::StatusOr<TimeIndex> ReplicaReconciler::FetchTimes(const CopySource& source, size_t& first) {
   if (source.salvage) {
     TimeIndex own = store_.SalvageTimeIndex(source.handle);
     own.TruncateTo(source.length);
@@ -231,8 +253,8 @@ absl::StatusOr<TimeIndex> ReplicaReconciler::FetchTimes(const CopySource& source
   std::optional<std::pair<size_t, TimeIndex>> inexact;
   for (size_t i = 0; i < source.addresses.size(); ++i) {
     const size_t next = (first + i) % source.addresses.size();
-    absl::StatusOr<TimeIndex> times = FetchTimeIndex(
-        fetcher_, source.addresses[next], source.handle, source.epoch, from, source.length);
+    absl::StatusOr<TimeIndex> times = FetchTimeIndex(fetcher_, source.addresses[next],
+                                                     source.handle, source.epoch, source.length);
     // A source with an unreadable sidecar has one inexact span. Another may have the whole index.
     if (times.ok() && times->span_count() == 1 && !times->spans().front().exact) {
       if (!inexact) inexact.emplace(next, *std::move(times));
@@ -366,7 +388,7 @@ absl::StatusOr<uint32_t> ReplicaReconciler::Import(const ConformCommand& command
   TimeIndex times;
   const auto copy = [&](const CopySource& source) -> absl::Status {
     size_t responsive = first;
-    APPENDFS_ASSIGN_OR_RETURN(const TimeIndex part, FetchTimes(source, 0, responsive));
+    APPENDFS_ASSIGN_OR_RETURN(const TimeIndex part, FetchTimes(source, responsive));
     const uint64_t base = times.length();
     for (const TimeIndex::Span& span : part.spans())
       times.Extend(base + span.end, span.second, span.exact);

@@ -63,7 +63,7 @@ class ReplicaReconciler {
   class ChunkTryLock;
 
   absl::StatusOr<uint32_t> ConformLocked(const ConformCommand& command);
-  absl::StatusOr<uint32_t> ConformPresent(const ConformCommand& command, uint64_t held);
+  absl::StatusOr<uint32_t> ConformPresent(const ConformCommand& command, const ReplicaState& state);
   absl::StatusOr<uint32_t> Replace(const ConformCommand& command);
   absl::StatusOr<uint32_t> Rebuild(const ConformCommand& command);
   absl::StatusOr<uint32_t> Salvage(ConformCommand command);
@@ -75,16 +75,18 @@ class ReplicaReconciler {
   absl::Status FindSha256(const CopySource& source);
   // Returns true if the local replica has the command's SHA-256, or if the command specifies none.
   absl::StatusOr<bool> HasSha256(const ConformCommand& command);
-  absl::Status AppendMissing(const ConformCommand& command, uint64_t held);
+  // `times` is the index of the source with the index `first`.
+  absl::Status AppendMissing(const ConformCommand& command, uint64_t held, TimeIndex times,
+                             size_t first);
   // Appends catch-up bytes as one batch per span of `times`, so that the replica builds the same
   // time index as its source.
   absl::Status AppendSpans(const ConformCommand& command, const TimeIndex& times, uint64_t offset,
                            const Buffer& bytes);
 
-  // Fetches the time index of the source's bytes from `from` on. It is empty if the source runs a
-  // release without time indexes. `first` is the index of the address to start with, and is set to
-  // that of the address that responded.
-  absl::StatusOr<TimeIndex> FetchTimes(const CopySource& source, uint64_t from, size_t& first);
+  // Fetches the source's time index. It is empty if the source runs a release without time indexes.
+  // `first` is the index of the address to start with, and is set to that of the address that
+  // responded.
+  absl::StatusOr<TimeIndex> FetchTimes(const CopySource& source, size_t& first);
   // FetchAll passes the verified bytes [from, length) to a consumer, piece by piece, from any
   // source that has them.
   using Consumer = std::function<absl::Status(uint64_t offset, const FetchedBytes& bytes)>;

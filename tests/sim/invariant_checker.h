@@ -38,6 +38,11 @@ class InvariantChecker {
   }
   void Deleting(ServerNode& server, ChunkHandle handle);
   void Deleted(ServerNode& server, ChunkHandle handle);
+  // Called when the server claims that its replica has exactly the bytes of a recovery. They count
+  // again from then on, and are compared with those of the other replicas.
+  void Conformed(ServerNode& server, ChunkHandle handle) {
+    chunks_[handle].replicas[&server].left_behind.reset();
+  }
   // Called when the server has responded to a fence.
   void Promised(ServerNode& server, ChunkHandle handle, Epoch epoch, uint64_t length);
   // Called when a primary sends a COMMIT to a replica, or a response to a client.

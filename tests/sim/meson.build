@@ -30,3 +30,5 @@ appendfs_sim = executable('appendfs-sim',
 # A few seeds only; ./dev test runs many after the unit tests.
 test('simulation', appendfs_sim, args: ['--seeds', '8', '--jobs', '1'], suite: 'unit',
   timeout: 60)
+# A recovery picks a server that still has the copy of an abandoned recovery.
+test('simulation_stale_copy', appendfs_sim, args: ['--seed', '8105275'], suite: 'unit', timeout: 60)

@@ -213,6 +213,7 @@ absl::Status ServerNode::Process::Start() {
   hooks.changed = [this](ChunkHandle handle) { world_.checker->Touched(node_, handle); };
   hooks.deleting = [this](ChunkHandle handle) { world_.checker->Deleting(node_, handle); };
   hooks.deleted = [this](ChunkHandle handle) { world_.checker->Deleted(node_, handle); };
+  hooks.conformed = [this](ChunkHandle handle) { world_.checker->Conformed(node_, handle); };
   hooks.wrote = [this] { NoticePowerLoss(); };
   store_ = std::make_unique<SimChunkStore>(kernel, node_.host, std::move(core), std::move(hooks));
   grant_keys_.Set(node_.grant_keys_);

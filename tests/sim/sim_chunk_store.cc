@@ -67,6 +67,7 @@ void SimChunkStore::Submit(StoreChange change, uint64_t token) {
     deletions_.insert(token);
     hooks_.deleting(gone->handle);
   }
+  if (std::holds_alternative<ConformReplica>(change)) conforms_.insert(token);
   core_->Submit(std::move(change), token);
   if (listener_ != nullptr && !scheduled_)
     Schedule(kernel_.Between(microseconds(0), microseconds(50)));
@@ -107,6 +108,8 @@ void SimChunkStore::Commit() {
         hooks_.changed(completion.handle);
         if (deletions_.erase(completion.token) > 0 && completion.status.ok())
           hooks_.deleted(completion.handle);
+        if (conforms_.erase(completion.token) > 0 && completion.status.ok())
+          hooks_.conformed(completion.handle);
       }
       if (!completions.empty()) listener_->OnDurable(completions);
       ReportFailures();
@@ -123,6 +126,8 @@ void SimChunkStore::Background() {
     if (core_->HasRemovals()) status.Update(core_->RemoveDeleted([] { return false; }));
     if (status.ok() && (core_->CheckpointIsDue() || kernel_.Chance(0.15)))
       status = core_->Checkpoint();
+    core_->BeginErasure();
+    if (status.ok()) (void)core_->ContinueErasure();
     if (core_->WantsSegment()) (void)core_->MakeSegment();
     if (!scheduled_ && !std::exchange(idle_marked_, true)) (void)core_->MarkIdle();
     ReportFailures();

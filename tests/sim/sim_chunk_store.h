@@ -17,7 +17,7 @@ namespace appendfs::sim {
 // Callbacks through which the checker observes changes of the store's replicas.
 struct StoreHooks {
   std::function<void(ChunkHandle)> changed;
-  std::function<void(ChunkHandle)> deleting, deleted;
+  std::function<void(ChunkHandle)> deleting, deleted, conformed;
   std::function<void()> wrote;  // after each write, during which the power may have failed
 };
 
@@ -61,7 +61,7 @@ class SimChunkStore final : public ChunkStore {
   const std::unique_ptr<StoreCore> core_;
   const StoreHooks hooks_;
   StoreListener* listener_ = nullptr;
-  std::set<uint64_t> deletions_;  // tokens of pending deletions
+  std::set<uint64_t> deletions_, conforms_;  // tokens of such pending changes
   bool scheduled_ = false;
   bool failure_reported_ = false;
   bool idle_marked_ = false;

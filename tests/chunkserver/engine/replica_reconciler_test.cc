@@ -105,6 +105,25 @@ TEST_F(ReplicaReconcilerTest, FirstSourceHasLostItsTimeIndex_CopyGetsThatOfAnoth
   EXPECT_EQ(cluster_.store(3).ReadTimeIndex(kHandle)->spans(), fetcher_.times["server-2"].spans());
 }
 
+// The replica is left from an abandoned recovery. The chunk has continued from "hello", and the
+// client has sent the same bytes again, five seconds later.
+class StaleCopyTest : public ReplicaReconcilerTest,
+                      public ::testing::WithParamInterface<std::string_view> {};
+
+TEST_P(StaleCopyTest, SameBytesWithEarlierTimes_IsReplaced) {
+  const std::string_view agreed = GetParam();
+  const uint64_t second = cluster_.store(2).ReadTimeIndex(kHandle)->spans().front().second;
+  TimeIndex& times = fetcher_.times["server-1"];
+  times.Extend(5, second, /*exact=*/true);
+  times.Extend(agreed.size(), second + 5, /*exact=*/true);
+  ASSERT_TRUE(Conform(2, To(agreed, true)).ok());
+  ExpectSealed(2, agreed);
+  EXPECT_EQ(cluster_.store(2).ReadTimeIndex(kHandle)->spans(), times.spans());
+}
+
+INSTANTIATE_TEST_SUITE_P(AgreedBytes, StaleCopyTest,
+                         ::testing::Values("hello y", "hello you", "hello you all"));
+
 TEST_F(ReplicaReconcilerTest, Longer_IsCutAndSealed) {
   absl::StatusOr<uint32_t> crc = Conform(1, To("hello you", true));
   ASSERT_TRUE(crc.ok()) << crc.status();
