@@ -52,8 +52,8 @@ class OfflineAccess {
   // Like Client::OpenToRead. During an outage, the result is a DeferredFile.
   virtual absl::StatusOr<std::shared_ptr<File>> OpenToReadAs(InodeId inode,
                                                              const Caller& caller) = 0;
-  // Applies a chmod or chown to a file or directory that was made during the current outage, and
-  // thereby only to how it will be created. Returns nullopt for all other changes.
+  // Applies a chmod or chown to a file or directory that was made during the current outage. The
+  // cluster gets the change before any record. Returns nullopt for all other changes.
   virtual std::optional<absl::StatusOr<FileStatus>> ChangePending(
       InodeId node, const AttributeChange& change) = 0;
 

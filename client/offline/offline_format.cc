@@ -15,6 +15,7 @@ namespace appendfs::offline_format {
 namespace {
 
 constexpr int kNamesVersion = 1, kPendingVersion = 2;
+constexpr int kChangedShift = 16;
 
 std::string Quote(std::string_view text) {
   constexpr std::string_view kHex = "0123456789ABCDEF";
@@ -148,8 +149,8 @@ std::string EncodeEntries(const std::vector<PendingPath>& entries) {
       for (const uint32_t group : user.groups) text += StrCat(" ", group);
       text += StrCat(" ", Quote(entry.path.base), " ", entry.path.steps.size());
       for (const OfflinePath::Step& step : entry.path.steps)
-        text += StrCat(" ", Quote(step.name), " ", step.mode, " ", step.uid, " ", step.gid, " ",
-                       step.inode);
+        text += StrCat(" ", Quote(step.name), " ", step.mode | step.changed << kChangedShift, " ",
+                       step.uid, " ", step.gid, " ", step.inode);
     }
     text += '\n';
   }
@@ -216,9 +217,13 @@ absl::StatusOr<std::vector<PendingPath>> DecodePending(std::string_view text) {
     for (uint64_t left = in.Number(); left > 0 && in.ok(); --left)
       entry.user.groups.push_back(in.Small());
     entry.path.base = in.String();
-    for (uint64_t left = in.Number(); left > 0 && in.ok(); --left)
-      entry.path.steps.push_back({in.Name(), in.Small(), in.Small(), in.Small(),
-                                  is_first_format ? InodeId() : in.Inode()});
+    for (uint64_t left = in.Number(); left > 0 && in.ok(); --left) {
+      OfflinePath::Step step{in.Name(), in.Small(), in.Small(), in.Small(),
+                             is_first_format ? InodeId() : in.Inode()};
+      step.changed = step.mode >> kChangedShift;
+      step.mode -= step.changed << kChangedShift;
+      entry.path.steps.push_back(std::move(step));
+    }
     in.Require(IsProvisional(entry.number) && entry.node && !IsProvisional(entry.resolved) &&
                (entry.type == v1::REGULAR || entry.type == v1::DIRECTORY) &&
                entry.path.base.starts_with('/') && !entry.path.steps.empty());

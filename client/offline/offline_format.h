@@ -27,6 +27,9 @@
 //
 //             STEP: =NAME MODE UID GID INODE
 //
+//             The upper 16 bits of a step's MODE are its field `changed`. Earlier releases ignore
+//             them when they create a node.
+//
 // Updates are appended to `pending`, each with an "end" line of its own. A line in an update
 // replaces the entry with its number, and the line "NUMBER 0 0" removes it. Only the last update
 // may be incomplete. Format 1 has no updates, CAPS or INODE. It is still written for a file without

@@ -489,13 +489,11 @@ std::optional<absl::StatusOr<FileStatus>> OfflineNamespace::ChangePending(
   {
     absl::MutexLock lock(&mutex_);
     const PendingPath* const entry = pending_.PendingFor(node);
-    if (entry == nullptr || pending_.RealInode(node) ||
+    if (entry == nullptr || entry->is_taken || pending_.RealInode(node) ||
         (entry->type == v1::REGULAR && change.mode > 0777))
       return std::nullopt;
-    const OfflinePath::Step& last = entry->path.steps.back();
     const auto allowed = LimitGuestChange(components_.session().guest_owner(), *entry, change);
-    pending_.SetAttributes(node, allowed.mode.value_or(last.mode), allowed.uid.value_or(last.uid),
-                           allowed.gid.value_or(last.gid));
+    pending_.SetAttributes(*entry, allowed.mode, allowed.uid, allowed.gid);
     status = StatusOf(*entry);
   }
   if (absl::Status saved = SavePending(); !saved.ok()) return saved;
@@ -559,10 +557,12 @@ std::vector<InodeId> OfflineNamespace::PendingNumbers() {
   return pending_.PendingNumbers();
 }
 
-std::optional<PendingPath> OfflineNamespace::FindEntry(InodeId number) {
+std::optional<PendingPath> OfflineNamespace::TakeEntry(InodeId number) {
   absl::MutexLock lock(&mutex_);
   const PendingPath* const entry = pending_.Find(number);
-  return entry == nullptr ? std::nullopt : std::optional(*entry);
+  if (entry == nullptr) return std::nullopt;
+  pending_.OnTaken(number);
+  return *entry;
 }
 
 bool OfflineNamespace::MustWait(const PendingPath& entry) {

@@ -35,10 +35,14 @@ struct KnownName {
 
 // A path, with the attributes that each component gets if it has to be created.
 struct OfflinePath {
+  static constexpr uint32_t kChangedUid = 010000, kChangedGid = 020000;
   struct Step {
     std::string name;
     uint32_t mode = 0, uid = 0, gid = 0;
     InodeId inode;  // as the host knew it, possibly provisional; unset if it is unknown
+    // What chmod and chown have set during the outage: bits of the mode, kChangedUid and
+    // kChangedGid. They also hold for a node that turns out to exist.
+    uint32_t changed = 0;
   };
   std::string base;         // the directory that is mounted; it is never created
   std::vector<Step> steps;  // the components below `base`
@@ -60,8 +64,9 @@ struct PendingPath {
   OfflinePath path;
   UserCredentials user;
   uint64_t created_ns = 0;
-  InodeId resolved;  // the real inode, once the records have been moved to it
-  uint64_t id = 0;   // random, and the same in all copies of the spool; see v1::PathClaim
+  InodeId resolved;       // the real inode, once the records have been moved to it
+  uint64_t id = 0;        // random, and the same in all copies of the spool; see v1::PathClaim
+  bool is_taken = false;  // the resolver has read the entry, and would miss a change; not saved
 
   // Returns true if the host did not know the path, and has made it.
   bool is_new() const { return node == number; }

@@ -62,7 +62,7 @@ std::vector<PathMover::Move> PathMover::TakeReady(std::vector<InodeId>& numbers)
   std::vector<Move> moves;
   std::erase_if(numbers, [&](InodeId number) {
     if (moves.size() == kMaxParallelFiles) return false;
-    std::optional<PendingPath> entry = local_.FindEntry(number);
+    std::optional<PendingPath> entry = local_.TakeEntry(number);
     if (entry && local_.MustWait(*entry) && !PLANTED(kResolveOutOfOrder)) return false;
     if (entry) moves.push_back({*std::move(entry), local_.FileOf(number)});
     return true;

@@ -65,13 +65,36 @@ absl::StatusOr<KnownNode> LookupOrCreate(ResolverNamespace& cluster, const Pendi
   node = cluster.Create(parent.inode, step.name, wanted);
   // A set-group-ID directory overrules the request, but not a later chown or chmod.
   if (node.ok() && entry.is_new() && step.inode == entry.node && IsChangedSinceMade(entry) &&
-      (node->gid != wanted.gid || node->mode != wanted.mode)) {
-    wanted.inode = node->inode;
-    return cluster.SetModeAndGroup(wanted);
-  }
+      (node->gid != wanted.gid || node->mode != wanted.mode))
+    return cluster.SetAttributes(node->inode, {.mode = wanted.mode, .gid = wanted.gid});
   // Other hosts come back from the same outage, and create the same names.
   if (HasReason(node.status(), v1::ENTRY_EXISTS)) return cluster.Lookup(parent.inode, step.name);
   return node;
+}
+
+// Gives `node` what chmod and chown have set for `step` during the outage.
+absl::StatusOr<KnownNode> ApplyChanges(ResolverNamespace& cluster, const PendingPath& entry,
+                                       const OfflinePath::Step& step, const KnownNode& node) {
+  AttributeChange change;
+  if ((step.changed & OfflinePath::kChangedUid) != 0 && step.uid != node.uid) change.uid = step.uid;
+  if ((step.changed & OfflinePath::kChangedGid) != 0 && step.gid != node.gid) change.gid = step.gid;
+  uint32_t mode = (node.mode & ~step.changed) | (step.mode & step.changed);
+  // As in chown(2), a file's set-ID bits do not pass to another owner.
+  if (node.type == v1::REGULAR && (change.uid || change.gid)) mode &= ~(kSetUid | kSetGid);
+  if (mode != node.mode) change.mode = mode;
+  if (!change.mode && !change.uid && !change.gid) return node;
+  // The kernel has checked the calls against the assumed owner. Only a guest assumes the real one.
+  // Otherwise they came from the user who made the step, or from root, and get that user's rights.
+  const std::optional<GuestOwner> owner = cluster.guest_owner();
+  const bool is_allowed = owner ? node.uid == owner->uid
+                                : entry.is_new() && step.inode == entry.node &&
+                                      ActsAsOwner(entry.user, node) &&
+                                      MayChangeOwner(entry.user, node, change.uid, change.gid);
+  if (is_allowed) return cluster.SetAttributes(node.inode, change);
+  return MakeError(
+      v1::NOT_PERMITTED,
+      StrCat("'", step.name, "' already exists and belongs to uid ", node.uid,
+             ", so the chmod or chown of the outage cannot be applied; repeat it as root"));
 }
 
 absl::Status CheckResolvedNode(const PendingPath& entry, const KnownNode& node) {
@@ -119,11 +142,13 @@ class CreatingWalker final : public PathWalker<KnownNode> {
                                    size_t left) override {
     steps_left_ = std::min(steps_left_, left);
     const OfflinePath::Step& step = entry_.path.steps[entry_.path.steps.size() - 1 - steps_left_];
+    const v1::FileType type = left == 0 ? entry_.type : v1::DIRECTORY;
     APPENDFS_ASSIGN_OR_RETURN(
-        KnownNode node, LookupOrCreate(cluster_, entry_, directory,
-                                       {name, left == steps_left_ ? step.mode : 0755, step.uid,
-                                        step.gid, step.inode},
-                                       left == 0 ? entry_.type : v1::DIRECTORY));
+        KnownNode node,
+        LookupOrCreate(
+            cluster_, entry_, directory,
+            {name, left == steps_left_ ? step.mode : 0755, step.uid, step.gid, step.inode}, type));
+    if (left == steps_left_ && node.type == type) return ApplyChanges(cluster_, entry_, step, node);
     // As with fs.protected_symlinks, which distributions turn on.
     constexpr uint32_t kShared = kSticky | kMayWrite;
     if (node.type == v1::SYMLINK && (directory.mode & kShared) == kShared &&

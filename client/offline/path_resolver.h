@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 
+#include "client/appendfs.h"
 #include "client/cluster_facts.h"
 #include "client/offline/offline_types.h"
 #include "common/status.h"
@@ -21,8 +22,7 @@ class ResolverNamespace {
   // Creates a node with the type and permissions of `node`. Returns ENTRY_EXISTS if the name does.
   virtual absl::StatusOr<KnownNode> Create(InodeId parent, const std::string& name,
                                            const KnownNode& node) = 0;
-  // Gives an existing node the mode and group of `node`.
-  virtual absl::StatusOr<KnownNode> SetModeAndGroup(const KnownNode& node) = 0;
+  virtual absl::StatusOr<KnownNode> SetAttributes(InodeId inode, const AttributeChange& change) = 0;
   virtual std::optional<GuestOwner> guest_owner() const = 0;
 };
 
@@ -32,6 +32,9 @@ class ResolverNamespace {
 // During the outage the kernel could check only remembered modes, and the path may lead to another
 // user's file by now. So this checks the permissions of the entry's user again. Relative symlinks
 // are followed as long as they stay below the base.
+//
+// A chmod or chown during the outage is applied to a node that turns out to exist. If it cannot be,
+// the path is refused, so that no record gets weaker protection than its writer has asked for.
 //
 // The caller may have started below a directory that it cannot search, by a bind mount or its
 // working directory. The walk then starts there too, at the same inode.

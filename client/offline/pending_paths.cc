@@ -34,13 +34,25 @@ const PendingPath* PendingPaths::Add(PendingPath entry) {
   return &entries_.emplace(number, std::move(entry)).first->second;
 }
 
-void PendingPaths::SetAttributes(InodeId node, uint32_t mode, uint32_t uid, uint32_t gid) {
-  for (auto at = by_node_.lower_bound({node, InodeId()}); at != by_node_.end() && at->first == node;
-       ++at) {
-    OfflinePath::Step& last = entries_.at(at->second).path.steps.back();
-    last = {last.name, mode, uid, gid, last.inode};
-    OnChanged(at->second);
-  }
+void PendingPaths::SetAttributes(const PendingPath& entry, std::optional<uint32_t> mode,
+                                 std::optional<uint32_t> uid, std::optional<uint32_t> gid) {
+  OfflinePath::Step step = entry.path.steps.back();
+  // `chmod o-r` sends back the other bits that stat(2) has guessed. They must not give the group or
+  // others a right that an existing file denies them.
+  if (mode) step.changed |= 07777 & ~(*mode & step.mode & 077);
+  if (uid) step.changed |= OfflinePath::kChangedUid;
+  if (gid) step.changed |= OfflinePath::kChangedGid;
+  step.mode = mode.value_or(step.mode);
+  step.uid = uid.value_or(step.uid);
+  step.gid = gid.value_or(step.gid);
+  const std::string path = entry.path.ToString();
+  for (auto at = by_path_.lower_bound({path, InodeId()});
+       at != by_path_.end() && at->first.starts_with(path); ++at)
+    for (OfflinePath::Step& same : entries_.at(at->second).path.steps) {
+      if (same.inode != step.inode) continue;
+      same = step;
+      OnChanged(at->second);
+    }
 }
 
 void PendingPaths::OnResolved(InodeId number, InodeId inode) {

@@ -31,8 +31,10 @@ class PendingPaths {
   // Adds a pending entry and assigns its number, which is also its node unless that is set. Returns
   // null if there are too many.
   const PendingPath* Add(PendingPath entry);
-  // Changes the attributes with which the pending entries of `node` will be created.
-  void SetAttributes(InodeId node, uint32_t mode, uint32_t uid, uint32_t gid);
+  // Records a chmod or chown of the node that `entry` has made, in all paths that lead through it.
+  void SetAttributes(const PendingPath& entry, std::optional<uint32_t> mode,
+                     std::optional<uint32_t> uid, std::optional<uint32_t> gid);
+  void OnTaken(InodeId number) { entries_.at(number).is_taken = true; }
   void OnResolved(InodeId number, InodeId inode);
   void OnRefused(InodeId number);
   // Makes a real directory of the host's former root stand for its counterpart in the new one.

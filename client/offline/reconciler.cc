@@ -216,10 +216,8 @@ absl::StatusOr<KnownNode> Reconciler::Create(InodeId parent, const std::string& 
   return created;
 }
 
-absl::StatusOr<KnownNode> Reconciler::SetModeAndGroup(const KnownNode& node) {
-  APPENDFS_ASSIGN_OR_RETURN(
-      const FileStatus status,
-      cluster_.SetAttributes(node.inode, {.mode = node.mode, .gid = node.gid}));
+absl::StatusOr<KnownNode> Reconciler::SetAttributes(InodeId inode, const AttributeChange& change) {
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, cluster_.SetAttributes(inode, change));
   local_.UpdateNames([&](KnownNames& names) { names.OnAttributes(ToKnownNode(status)); });
   return ToKnownNode(status);
 }

@@ -35,7 +35,7 @@ class Reconciler final : PathMover::Cluster {
   absl::StatusOr<KnownNode> Lookup(InodeId parent, const std::string& name) override;
   absl::StatusOr<KnownNode> Create(InodeId parent, const std::string& name,
                                    const KnownNode& node) override;
-  absl::StatusOr<KnownNode> SetModeAndGroup(const KnownNode& node) override;
+  absl::StatusOr<KnownNode> SetAttributes(InodeId inode, const AttributeChange& change) override;
   std::optional<GuestOwner> guest_owner() const override {
     return components_.session().guest_owner();
   }

@@ -110,7 +110,9 @@ class MountClient final : AppendComponents, PathMover::Cluster {
   absl::StatusOr<KnownNode> Create(InodeId, const std::string&, const KnownNode&) override {
     return Unexpected();
   }
-  absl::StatusOr<KnownNode> SetModeAndGroup(const KnownNode&) override { return Unexpected(); }
+  absl::StatusOr<KnownNode> SetAttributes(InodeId, const AttributeChange&) override {
+    return Unexpected();
+  }
   absl::StatusOr<KnownNode> Lookup(InodeId, const std::string& name) override {
     // Such an error holds up one entry, while the mover goes on to the next.
     if (kernel_.Chance(0.3)) return MakeError(v1::QUOTA_EXCEEDED, "the quota is used up");

@@ -34,8 +34,15 @@ class FakeNamespace final : public ResolverNamespace {
     at->second.inode = InodeId(++last_inode_);
     return at->second;
   }
-  absl::StatusOr<KnownNode> SetModeAndGroup(const KnownNode&) override {
-    return MakeError(v1::NOT_SUPPORTED, "no directory here passes its group on");
+  absl::StatusOr<KnownNode> SetAttributes(InodeId inode, const AttributeChange& change) override {
+    for (auto& [name, node] : names) {
+      if (node.inode != inode) continue;
+      node.mode = change.mode.value_or(node.mode);
+      node.uid = change.uid.value_or(node.uid);
+      node.gid = change.gid.value_or(node.gid);
+      return node;
+    }
+    return MakeError(v1::NO_ENTRY, "no such inode");
   }
   std::optional<GuestOwner> guest_owner() const override { return std::nullopt; }
 

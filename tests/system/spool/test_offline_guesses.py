@@ -90,6 +90,45 @@ def describe(directory: Path) -> dict[str, tuple[int, int, bytes]]:
     }
 
 
+# A script that takes the existing `d/log` for a new file: its user, the real mode and owner of the
+# file, and what they are afterwards. None means that the line is refused, and nothing changes.
+CHANGES = {
+    "chmod": ("chmod 600 d/log", USER, (0o644, USER), (0o600, USER)),
+    "grant": ("chmod 660 d/log", USER, (0o644, USER), (0o660, USER)),
+    "relative": ("chmod o-r d/log", USER, (0o600, USER), (0o600, USER)),
+    "chown": (f"chown {USER} d/log && chmod 400 d/log", 0, (0o644, 0), (0o400, USER)),
+    "nothing": ("true", USER, (0o666, USER), (0o666, USER)),
+    "foreign": ("chmod 600 d/log", USER, (0o666, OTHER_USER), None),
+    "directory": ("chmod 700 d", 0, (0o644, 0), (0o644, 0)),
+    "foreign-directory": ("chmod 700 d", USER, (0o644, USER), None),
+}
+
+
+def test_chmod_in_an_outage_takes_effect_or_keeps_the_lines_out(
+    cluster: Cluster, host: OfflineHost
+) -> None:
+    for name, (_, _, (mode, owner), _) in CHANGES.items():
+        log = make_directory(cluster, host, f"change-{name}") / "d/log"
+        log.parent.mkdir()
+        log.write_text("old\n")
+        log.chmod(mode)
+        os.chown(log, owner, owner)
+    with outage(cluster, host.point, kill=True):
+        for name, (change, user, _, _) in CHANGES.items():
+            script = f"umask 022 && mkdir -p d && : >>d/log && {change} && echo secret >>d/log"
+            program = start_as(user, host.point / f"change-{name}", script)
+            _, errors = program.communicate(timeout=PATIENCE)
+            assert program.returncode == 0, errors
+        host.crash()
+        host.mount(during_outage=True)
+    host.await_drained()
+    for name, (_, _, before, after) in CHANGES.items():
+        log = cluster.m / f"change-{name}/d/log"
+        assert (log.stat().st_mode & 0o7777, log.stat().st_uid) == (after or before), name
+        assert log.read_text() == ("old\nsecret\n" if after else "old\n"), name
+    assert (cluster.m / "change-directory/d").stat().st_mode & 0o7777 == 0o700
+
+
 @pytest.mark.slow
 def test_no_operation_rests_on_a_guessed_owner(cluster: Cluster, host: OfflineHost) -> None:
     for name in FORBIDDEN:
@@ -107,7 +146,7 @@ def test_no_operation_rests_on_a_guessed_owner(cluster: Cluster, host: OfflineHo
             assert program.stdout and program.stdout.readline() == "appended\n"
     for name, program in programs.items():
         output, _ = program.communicate(timeout=PATIENCE)
-        # A new mode or group is only recorded, for the case that the file has to be created.
+        # A new mode or group is only recorded, and the resolver then refuses the path.
         assert output == "" and (program.returncode != 0 or name in ("chmod", "chgrp")), name
         log = cluster.m / name / "log"
         assert log.read_text() == "private\n" and os.listxattr(log) == ["user.secret"]
