@@ -16,7 +16,7 @@ struct MergeOptions {
   Duration scan_interval = std::chrono::seconds(10);  // time between scans for small chunks
   // How long the source chunks of a merge are kept. Readers with an outdated chunk list still need
   // them, and so does a master that is restored from an earlier backup.
-  Duration keep_parts = std::chrono::hours(24);
+  Duration keep_parts = std::chrono::hours(7 * 24);
 };
 
 }  // namespace appendfs

@@ -58,8 +58,8 @@ struct LeaderOptions {
   // Seconds that a chunkserver may be down before its chunks are re-replicated.
   uint64_t repair_after_seconds = 15;
   // Seconds for which small chunks are kept after they have been merged.
-  uint64_t keep_merged_seconds = 24 * 3600;
-  uint64_t grant_key_seconds = 12 * 3600;  // rotation period of the key that signs grants
+  uint64_t keep_merged_seconds = 7 * 24 * 3600;  // as long as backups are kept
+  uint64_t grant_key_seconds = 12 * 3600;        // rotation period of the key that signs grants
   std::string archive_file;  // the file with the bucket and its keys; empty for no archive
 };
 
