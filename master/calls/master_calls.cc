@@ -373,7 +373,8 @@ void MasterCalls::Mutate(const Request& request, Reply<ResponseOf<Request>> repl
 void MasterCalls::AddFirstChunk(ClientId appender, v1::MetaOp& op) {
   const absl::StatusOr<uint64_t> next = GetNumber(*context_.log.Snapshot(), layout::kNextInodeKey);
   if (!next.ok()) return;
-  if (std::optional<v1::AllocateChunkOp> chunk = context_.chunks.TakeFirstChunk(InodeId(*next)))
+  if (std::optional<v1::AllocateChunkOp> chunk =
+          context_.chunks.TakeFirstChunk(InodeId(*next), InodeId(op.make_node().parent())))
     *op.mutable_first_chunk() = *std::move(chunk);
   else
     context_.chunks.PrepareFirstChunk(InodeId(*next), appender);

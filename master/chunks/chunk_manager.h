@@ -107,9 +107,15 @@ class ChunkManager {
   // first chunk is created in advance, and discarded if no client requests it.
   virtual void PrepareFirstChunk(InodeId, ClientId /*writer*/) {}
   // Returns the prepared chunk for MetaOp.first_chunk, if its replicas exist. The caller must pass
-  // the tail in the operation's result to OnFirstChunk, or an empty chunk.
-  virtual std::optional<v1::AllocateChunkOp> TakeFirstChunk(InodeId) { return std::nullopt; }
+  // the tail in the operation's result to OnFirstChunk, or an empty chunk. Near a quota of the
+  // directory `parent`, a prepared chunk is too large.
+  virtual std::optional<v1::AllocateChunkOp> TakeFirstChunk(InodeId, InodeId /*parent*/) {
+    return std::nullopt;
+  }
   virtual void OnFirstChunk(const v1::AllocateChunkOp&, const v1::Chunk& /*tail*/) {}
+  // Called after a byte quota was set. Seals the open chunks that have more room than their quotas,
+  // in the background.
+  virtual void ReviewQuotas() {}
 
   using TailDone = absl::AnyInvocable<void(absl::StatusOr<v1::Chunk>) &&>;
   // Gets the chunk to append to. Calls `done` by `deadline` (monotonic time), either with a chunk

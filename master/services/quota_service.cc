@@ -32,10 +32,16 @@ class QuotaService final : public v1::Quotas::CallbackService {
                     v1::SetQuotaResponse* response) override {
     return AnswerOperator(context, *request, response, [&](auto reply) {
       changes_->Post([this, context, request, reply = std::move(reply)]() mutable {
+        Reply<v1::SetQuotaResponse> review =
+            [this, request,
+             reply = std::move(reply)](absl::StatusOr<v1::SetQuotaResponse> result) mutable {
+              if (result.ok() && request->max_bytes() != 0) context_.chunks.ReviewQuotas();
+              std::move(reply)(std::move(result));
+            };
         ChangeRule(
             context_, ToOp(*context, *request),
             {"quota-changed", ClusterEvent::Level::kInfo, Describe(*request, CallerOf(*context))},
-            std::move(reply));
+            std::move(review));
       });
     });
   }

@@ -154,9 +154,15 @@ void ChunkManagerImpl::PrepareFirstChunk(InodeId inode, ClientId writer) {
   tail_driver_.PrepareFirstChunk(inode, writer);
 }
 
-std::optional<v1::AllocateChunkOp> ChunkManagerImpl::TakeFirstChunk(InodeId inode) {
+std::optional<v1::AllocateChunkOp> ChunkManagerImpl::TakeFirstChunk(InodeId inode, InodeId parent) {
+  const absl::StatusOr<std::vector<Quota>> quotas = QuotasOf(*cluster_.Snapshot(), parent);
   absl::MutexLock lock(&cluster_.mutex);
-  return tail_driver_.TakeFirstChunk(inode);
+  return quotas.ok() ? tail_driver_.TakeFirstChunk(inode, *quotas) : std::nullopt;
+}
+
+void ChunkManagerImpl::ReviewQuotas() {
+  absl::MutexLock lock(&cluster_.mutex);
+  tail_driver_.ReviewQuotas();
 }
 
 void ChunkManagerImpl::OnFirstChunk(const v1::AllocateChunkOp& taken, const v1::Chunk& tail) {

@@ -52,7 +52,8 @@ class ChunkManagerImpl final : public ChunkManager {
   void FillLocations(v1::Chunk& chunk) const override;
   void ExpediteRecovery(ChunkHandle handle) override;
   void PrepareFirstChunk(InodeId inode, ClientId writer) override;
-  std::optional<v1::AllocateChunkOp> TakeFirstChunk(InodeId inode) override;
+  std::optional<v1::AllocateChunkOp> TakeFirstChunk(InodeId inode, InodeId parent) override;
+  void ReviewQuotas() override;
   void OnFirstChunk(const v1::AllocateChunkOp& taken, const v1::Chunk& tail) override;
   void OpenTail(const v1::OpenTailRequest& request, Duration deadline, TailDone done) override;
   void HoldTail(InodeId inode, TailDone done) override;

@@ -39,8 +39,20 @@ constexpr uint64_t kSpaceMargin = 1ull << 30;
 // A quiet log can keep its chunk for months, and each reopening carries the whole dedup table.
 constexpr int kMaxSilentSpoolsInParkedChunk = 32;
 
-absl::StatusOr<uint64_t> QuotaLeft(const KeyValueReader& tables, const v1::InodeRecord& file) {
-  return file.quota() == 0 ? UINT64_MAX : BytesLeft(tables, file.quota());
+// A new chunk gets this fraction of what its quotas have available. The rest is for other logs.
+constexpr uint64_t kQuotaShareDivisor = 4;
+// Bounds the time for which a tick holds the mutex, and for which a review delays other reads.
+constexpr size_t kMaxGrantsPerTick = 256;
+
+// Returns true while some inodes still point to their former quotas.
+bool IsCountingQuotas(const KeyValueReader& tables) {
+  bool has_walk = false;
+  const absl::Status scanned =
+      tables.Scan(Table::kQuotaWalks, "", "", [&has_walk](std::string_view, std::string_view) {
+        has_walk = true;
+        return false;
+      });
+  return scanned.ok() && has_walk;
 }
 
 }  // namespace
@@ -119,6 +131,7 @@ void TailDriver::Refuse(InodeId sealed) {
 
 void TailDriver::OnSettled(const RecoveryResult& chunk) {
   ending_.erase(chunk.handle());
+  if (!OpenChunkOf(chunk.inode())) grants_.Release(chunk.inode());
   if (chunk.outcome == RecoveryResult::Outcome::kDisputed) {
     if (HasReason(chunk.why, v1::NOT_PERMITTED)) Refuse(chunk.inode());
     return;
@@ -192,12 +205,13 @@ void TailDriver::ReadInode(InodeId inode, std::vector<ClientId> writers) {
   cluster_.Post([this, inode, writers = std::move(writers)] {
     std::unique_ptr<KeyValueReader> tables = cluster_.Snapshot();
     absl::StatusOr<std::optional<v1::InodeRecord>> record = FindInode(*tables, inode);
-    absl::StatusOr<uint64_t> left = UINT64_MAX;
+    absl::Status within_quota;
+    absl::StatusOr<std::vector<Quota>> quotas = std::vector<Quota>();
     if (record.ok() && *record) {
+      within_quota = CheckQuota(*tables, (*record)->quota(), {.bytes = 1});
+      quotas = QuotasFrom(*tables, (*record)->quota());
       // A seal comes before a quota, for which a spool would keep its records waiting.
-      if (const absl::Status may_grow = CheckMayGrow(*tables, **record); may_grow.ok())
-        left = QuotaLeft(*tables, **record);
-      else
+      if (const absl::Status may_grow = CheckMayGrow(*tables, **record); !may_grow.ok())
         record = may_grow;
     }
     absl::StatusOr<std::optional<v1::ChunkRecord>> tail;
@@ -214,8 +228,11 @@ void TailDriver::ReadInode(InodeId inode, std::vector<ClientId> writers) {
     tables.reset();
     absl::MutexLock lock(&cluster_.mutex);
     if (!moves.ok()) return opener_.OnInode(inode, moves.status(), cluster_.Now());
-    if (record.ok() && *record) left = AdmitGrowth(**record, std::move(left));
-    if (!left.ok()) return opener_.OnInode(inode, left.status(), cluster_.Now());
+    if (!quotas.ok()) return opener_.OnInode(inode, quotas.status(), cluster_.Now());
+    absl::StatusOr<uint64_t> capacity = chunk_bytes();
+    if (record.ok() && *record) capacity = AdmitGrowth(**record, *quotas, within_quota);
+    if (!capacity.ok()) return opener_.OnInode(inode, capacity.status(), cluster_.Now());
+    if (!OpenChunkOf(inode)) grants_.Set(inode, *quotas, *capacity);
     if (at_rest && tail.ok() && *tail && !OpenChunkOf(inode)) {
       recovery_driver_.Unpark(**tail);
       // The chunk has been sealed since it was read. The next chunk needs its final length and
@@ -223,32 +240,92 @@ void TailDriver::ReadInode(InodeId inode, std::vector<ClientId> writers) {
       if (!OpenChunkOf(inode)) return opener_.OnInodeChanged(inode);
       if (replaces_tail && Place({}).ok())
         Recover(*OpenChunkOf(inode), "many of its writers are silent", /*full=*/true);
+      else
+        GrantOrSeal(**record, *quotas, *capacity);
     }
     if (at_rest && !tail.ok()) record = tail.status();
-    opener_.OnInode(inode, std::move(record), cluster_.Now(), *left, *std::move(moves));
+    opener_.OnInode(inode, std::move(record), cluster_.Now(), *capacity, *std::move(moves));
   });
 }
 
+// --- quotas ----------------------------------------------------------------------------------
+
 absl::StatusOr<uint64_t> TailDriver::AdmitGrowth(const v1::InodeRecord& file,
-                                                 absl::StatusOr<uint64_t> left) {
+                                                 std::span<const Quota> quotas,
+                                                 const absl::Status& within_quota) {
   // The writer has acknowledged the records for a reserved chunk to its program, so it gets that
   // chunk even if the quota has been used up or lowered since.
-  if (UseReservation(file)) return UINT64_MAX;
-  const InodeId log = LogIdOf(file.attributes());
-  if (left.ok()) overruns_.OnWithinQuota(log);
-  if (!HasReason(left.status(), v1::QUOTA_EXCEEDED)) return left;
+  if (UseReservation(file)) return chunk_bytes();
+  const InodeId inode(file.attributes().inode()), log = LogIdOf(file.attributes());
+  if (within_quota.ok()) {
+    overruns_.OnWithinQuota(log);
+    return opener_.CapacityFor(grants_.Available(inode, quotas) / kQuotaShareDivisor);
+  }
+  if (!HasReason(within_quota, v1::QUOTA_EXCEEDED)) return within_quota;
 
-  const TailOpener::Demand demand = opener_.DemandOf(InodeId(file.attributes().inode()));
+  const TailOpener::Demand demand = opener_.DemandOf(inode);
   // An empty log gets no overdraft, or a client could escape the quota by creating files.
   const bool has_data = file.chunk_count() != 0 || file.attributes().log_offset() != 0;
-  // A parked chunk is reopened with the capacity that it had.
-  const bool is_parked = file.tail_handle() != 0 && !file.tail_sealed();
   const uint64_t capacity = opener_.CapacityFor(demand.returned_bytes);
-  if (demand.returned_bytes != 0 && has_data &&
-      overruns_.TryOverdraw(log, is_parked ? chunk_bytes() : capacity))
+  if (demand.returned_bytes != 0 && has_data && overruns_.TryOverdraw(log, capacity))
     return capacity;
   if (demand.has_records) overruns_.OnRefused(file.quota(), cluster_.Now());
-  return left;
+  return within_quota;
+}
+
+void TailDriver::GrantOrSeal(const v1::InodeRecord& file, std::span<const Quota> quotas,
+                             uint64_t admitted) {
+  const InodeId inode(file.attributes().inode());
+  OpenChunk* const chunk = OpenChunkOf(inode);
+  // A chunk that is newer than `file` has got its grant since.
+  if (chunk == nullptr || chunk->handle() != ChunkHandle(file.tail_handle())) return;
+  const uint64_t room = chunk->record.capacity() - file.tail_bytes();
+  // Sealing a chunk that works would stop its writers if there can be no next one.
+  if (room > std::max(admitted, grants_.Available(inode, quotas)) && Place({}).ok())
+    Recover(*chunk, "its quota has no room for the rest of it", /*full=*/true);
+  else
+    grants_.Set(inode, quotas, room);
+}
+
+std::optional<v1::AllocateChunkOp> TailDriver::TakeFirstChunk(InodeId inode,
+                                                              std::span<const Quota> quotas) {
+  if (grants_.Available(inode, quotas) / kQuotaShareDivisor < chunk_bytes()) return std::nullopt;
+  std::optional<v1::AllocateChunkOp> chunk = opener_.TakeFirstChunk(inode, cluster_.Now());
+  if (chunk) grants_.Set(inode, quotas, chunk->capacity());
+  return chunk;
+}
+
+void TailDriver::OnTick(Duration now) {
+  opener_.OnTick(now);
+  // A grant also ends without a chunk that settles, for example if no chunk could be created.
+  grants_.ReleaseUnused(kMaxGrantsPerTick, [this](InodeId inode) CLUSTER_LOCKED {
+    return OpenChunkOf(inode) != nullptr || opener_.IsOpening(inode);
+  });
+  if (!is_reviewing_) ContinueReview();
+}
+
+void TailDriver::ContinueReview() {
+  if (to_review_.empty() && std::exchange(is_review_due_, false))
+    cluster_.chunks.ForEachOpen([this](OpenChunk& chunk)
+                                    CLUSTER_LOCKED { to_review_.push_back(chunk.inode()); });
+  if (to_review_.empty()) return;
+  is_reviewing_ = true;
+  const auto count = static_cast<std::ptrdiff_t>(std::min(to_review_.size(), kMaxGrantsPerTick));
+  cluster_.Post([this, inodes = std::vector(to_review_.end() - count, to_review_.end())] {
+    std::unique_ptr<KeyValueReader> tables = cluster_.Snapshot();
+    const size_t done = IsCountingQuotas(*tables) ? 0 : inodes.size();
+    for (const InodeId inode : std::span(inodes).first(done)) {
+      const absl::StatusOr<v1::InodeRecord> file = GetInode(*tables, inode);
+      if (!file.ok()) continue;
+      const absl::StatusOr<std::vector<Quota>> quotas = QuotasFrom(*tables, file->quota());
+      absl::MutexLock lock(&cluster_.mutex);
+      if (quotas.ok()) GrantOrSeal(*file, *quotas, opener_.CapacityFor(0));
+    }
+    tables.reset();
+    absl::MutexLock lock(&cluster_.mutex);
+    to_review_.resize(to_review_.size() - done);
+    is_reviewing_ = false;
+  });
 }
 
 // --- the next chunk --------------------------------------------------------------------------
@@ -256,13 +333,13 @@ absl::StatusOr<uint64_t> TailDriver::AdmitGrowth(const v1::InodeRecord& file,
 void TailDriver::ReserveNext(InodeId inode, ChunkManager::TailDone done) {
   cluster_.Post([this, inode, done = std::move(done)]() mutable {
     InodeId log;
-    uint64_t bytes_left = 0;
+    absl::StatusOr<std::vector<Quota>> quotas;
     {
       const std::unique_ptr<KeyValueReader> tables = cluster_.Snapshot();
       const absl::StatusOr<v1::InodeRecord> file = GetInode(*tables, inode);
       if (file.ok() && CheckMayGrow(*tables, *file).ok()) {
         log = LogIdOf(file->attributes());
-        bytes_left = QuotaLeft(*tables, *file).value_or(0);
+        quotas = QuotasFrom(*tables, file->quota());
       }
     }
     absl::MutexLock lock(&cluster_.mutex);
@@ -271,7 +348,8 @@ void TailDriver::ReserveNext(InodeId inode, ChunkManager::TailDone done) {
       return Answer(std::move(done),
                     MakeError(v1::CHUNK_SEALED, StrCat("inode ", inode, " has no open chunk")));
     v1::Chunk response = tail->record;
-    if (TryReserve(log, bytes_left)) response.set_reserved_bytes(chunk_bytes());
+    if (quotas.ok() && TryReserve(log, grants_.Available(inode, *quotas)))
+      response.set_reserved_bytes(chunk_bytes());
     Answer(std::move(done), std::move(response));
   });
 }

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -11,6 +12,7 @@
 #include "master/chunks/recovery/recovery_driver.h"
 #include "master/chunks/recovery/recovery_result.h"
 #include "master/chunks/repair/gc_driver.h"
+#include "master/chunks/tails/quota_grants.h"
 #include "master/chunks/tails/quota_overruns.h"
 #include "master/chunks/tails/tail_opener.h"
 #include "proto/registry.pb.h"
@@ -37,9 +39,9 @@ class TailDriver final : private TailOpener::Host {
     opener_.OnEnding(inode, v1::InodeRecord(), {.writer = writer}, cluster_.Now());
   }
   // Implement the ChunkManager's methods of these names.
-  std::optional<v1::AllocateChunkOp> TakeFirstChunk(InodeId inode) CLUSTER_LOCKED {
-    return opener_.TakeFirstChunk(inode, cluster_.Now());
-  }
+  std::optional<v1::AllocateChunkOp> TakeFirstChunk(InodeId inode,
+                                                    std::span<const Quota> quotas) CLUSTER_LOCKED;
+  void ReviewQuotas() CLUSTER_LOCKED { is_review_due_ = true; }
   void OnFirstChunk(const v1::AllocateChunkOp& taken, const v1::Chunk& tail) CLUSTER_LOCKED;
   // Implement ChunkManager::HoldTail and ReleaseTail.
   void Hold(InodeId inode, ChunkManager::TailDone done) CLUSTER_LOCKED;
@@ -52,7 +54,7 @@ class TailDriver final : private TailOpener::Host {
   // Called when a chunk's primary reports that the chunk is full, possibly with its final state.
   void OnFull(OpenChunk& chunk, const v1::ServerEvent& event) CLUSTER_LOCKED;
   void OnHandles() CLUSTER_LOCKED { opener_.OnHandles(cluster_.Now()); }
-  void OnTick(Duration now) CLUSTER_LOCKED { opener_.OnTick(now); }
+  void OnTick(Duration now) CLUSTER_LOCKED;
   std::vector<uint64_t> QuotasWithRefusals() const CLUSTER_LOCKED {
     return overruns_.RecentlyRefusing(cluster_.Now());
   }
@@ -64,9 +66,15 @@ class TailDriver final : private TailOpener::Host {
   void ReadInode(InodeId inode, std::vector<ClientId> writers) override;
   // Returns true if a new chunk would have a much smaller dedup table than this parked one.
   bool HasManySilentSpools(const KeyValueReader& tables, const v1::ChunkRecord& parked) const;
-  // Returns how many bytes the file's next chunk may take, given what its quotas have `left`.
-  absl::StatusOr<uint64_t> AdmitGrowth(const v1::InodeRecord& file,
-                                       absl::StatusOr<uint64_t> left) CLUSTER_LOCKED;
+  // Returns the capacity for the file's next chunk. `within_quota` is the result of CheckQuota.
+  absl::StatusOr<uint64_t> AdmitGrowth(const v1::InodeRecord& file, std::span<const Quota> quotas,
+                                       const absl::Status& within_quota) CLUSTER_LOCKED;
+  // Grants the file the room that is left in its open chunk. Seals the chunk instead, if that is
+  // more than its `quotas` have available, and more than `admitted`.
+  void GrantOrSeal(const v1::InodeRecord& file, std::span<const Quota> quotas,
+                   uint64_t admitted) CLUSTER_LOCKED;
+  // Starts the next step of a review, which calls GrantOrSeal for all open chunks.
+  void ContinueReview() CLUSTER_LOCKED;
   // Implements OpenTailRequest.reserves_next.
   void ReserveNext(InodeId inode, ChunkManager::TailDone done);
   // Returns false if the servers or the quota's `bytes_left` lack the space.
@@ -113,6 +121,10 @@ class TailDriver final : private TailOpener::Host {
   };
   absl::flat_hash_map<InodeId, Reservation> reservations_ ABSL_GUARDED_BY(cluster_.mutex);
   QuotaOverruns overruns_ ABSL_GUARDED_BY(cluster_.mutex);
+  QuotaGrants grants_ ABSL_GUARDED_BY(cluster_.mutex);
+  bool is_review_due_ ABSL_GUARDED_BY(cluster_.mutex) = true;  // a new leader knows no grants
+  bool is_reviewing_ ABSL_GUARDED_BY(cluster_.mutex) = false;  // a step is reading the tables
+  std::vector<InodeId> to_review_ ABSL_GUARDED_BY(cluster_.mutex);
 };
 
 }  // namespace appendfs

@@ -99,6 +99,11 @@ class TailOpener {
   Demand DemandOf(InodeId inode);
   // Returns the capacity of a new chunk, if the file's quota allows `bytes_left`.
   uint64_t CapacityFor(uint64_t bytes_left) const;
+  // Returns true if the inode may be about to get a chunk.
+  bool IsOpening(InodeId inode) const {
+    const auto run = runs_.find(inode);
+    return run != runs_.end() && run->second->state != State::kIdle;
+  }
 
   size_t runs() const { return runs_.size(); }
 

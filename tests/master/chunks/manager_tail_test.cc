@@ -1,3 +1,5 @@
+#include <numeric>
+
 #include "common/util/crc32c.h"
 #include "tests/master/chunks/manager_fixture.h"
 
@@ -36,7 +38,7 @@ TEST_F(ManagerTest, OpenTail_ServersOfThePreparedChunkAreLost_ChunkOnTheOthers) 
   }
   ASSERT_EQ(lost.size(), 2u);
   time_.RunFor(seconds(3));
-  ASSERT_FALSE(manager_->TakeFirstChunk(inode));
+  ASSERT_FALSE(manager_->TakeFirstChunk(inode, kRootInode));
   const auto chunk = OpenTail(inode);
   ASSERT_TRUE(chunk.ok()) << chunk.status();
   EXPECT_EQ(chunk->replicas_size(), 3);
@@ -343,6 +345,31 @@ TEST_F(ManagerEndTest, QuotaExhausted_RefusedImmediatelyUntilItIsRaised) {
   const auto next = OpenTail(inode_, &chunk_, v1::CHUNK_FULL);
   ASSERT_TRUE(next.ok()) << next.status();
   EXPECT_EQ(next->base_offset(), 5u);
+}
+
+TEST_F(ManagerEndTest, Quota_ManyOpenChunks_ShareWhatIsLeft) {
+  constexpr uint64_t kFiles = 40, kMiB = 1 << 20;
+  const uint64_t quota = 6 * chunk_.capacity();
+  SetQuota(quota);
+  manager_->ReviewQuotas();
+  time_.RunFor(milliseconds(100));
+  std::vector<uint64_t> capacities = {chunk_.capacity()};
+  for (uint64_t i = 0; i < kFiles; ++i)
+    capacities.push_back(OpenTail(MakeFile(StrCat("log", i))).value().capacity());
+  EXPECT_EQ(capacities[1], chunk_.capacity()) << "far from the quota, chunks have their full size";
+  EXPECT_EQ(capacities.back(), kMiB);
+  EXPECT_LE(std::reduce(capacities.begin(), capacities.end()), quota + kFiles * kMiB);
+}
+
+TEST_F(ManagerEndTest, Quota_SetBelowTheRoomOfAnOpenChunk_SealsIt) {
+  for (const uint64_t quota : {chunk_.capacity(), chunk_.capacity() / 2}) {
+    EXPECT_EQ(Plan(inode_).chunks(0).state(), v1::OPEN);
+    SetQuota(quota);
+    manager_->ReviewQuotas();
+    time_.RunFor(seconds(1));
+  }
+  EXPECT_EQ(Plan(inode_).chunks(0).state(), v1::SEALED);
+  EXPECT_LE(OpenTail(inode_).value().capacity(), chunk_.capacity() / 8);
 }
 
 TEST_F(ManagerEndTest, Reserve_QuotaIsLoweredAfterwards_OnlyTheReservedChunkIsGranted) {

@@ -37,7 +37,7 @@ def test_streams_into_a_quota_lose_no_acknowledged_write(make_cluster, streams):
     with ThreadPoolExecutor(streams) as threads:
         written = list(threads.map(stream_until_refused, (cluster.m / name for name in names)))
     assert [(cluster.m2 / name).stat().st_size for name in names] == written
-    assert 100 * MIB <= sum(written) <= 101 * MIB + (streams - 1) * CHUNK_BYTES
+    assert 100 * MIB <= sum(written) <= (100 + streams) * MIB
 
 
 @pytest.mark.parametrize("rotates", [False, True])

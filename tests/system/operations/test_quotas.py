@@ -1,12 +1,16 @@
 """Quotas hold for everybody who makes or appends to files below a directory."""
 
+import contextlib
 import errno
 import os
 from collections.abc import Callable
+from typing import Any
+
+import pytest
 
 from cluster import Cluster
 from harness.logger_mount import logger_mount
-from harness.logs import opened, write_synced
+from harness.logs import append, opened, write_synced
 from tools import bash, fails_with, wait_until
 
 MIB = 1 << 20
@@ -102,28 +106,58 @@ def test_use_is_exact_after_the_master_was_killed(make_cluster):
     wait_until(lambda: quota_of(cluster, "/d")["used_files"] == 20, what="20 files are charged")
 
 
-def test_each_open_log_exceeds_a_quota_by_up_to_a_chunk(
-    make_cluster: Callable[..., Cluster]
+@pytest.mark.parametrize("before", ["nothing", "open", "parked", "failover"])
+def test_each_open_log_exceeds_a_quota_by_a_mebibyte_at_most(
+    make_cluster: Callable[..., Cluster], before: str
 ) -> None:
-    """As docs/limits.md says, `logger` does not prevent that. Its further lines wait."""
-    chunk, written = 8 * MIB, 12 * MIB
-    cluster = make_cluster(mounts=1, chunk_bytes="8M")
-    stored = [cluster.m / "web" / name for name in ("a.log", "b.log")]
+    """The logs may have their chunks from before the quota. Their further lines wait."""
+    def set_quota() -> None:
+        cluster.cli("quota", "set", "/web", "--bytes", quota)
+        wait_until(lambda: not quota_of(cluster, "/web")["counting"], what="logs are charged")
+
+    def chunks() -> list[dict[str, Any]]:
+        return [one for name in names for one in cluster.admin_file(f"/web/{name}")["chunks"]]
+
+    quota, written, line = 4 * MIB, 5 * MIB, b"x" * 65535 + b"\n"
+    names = [f"{number}.log" for number in range(4)]
+    cluster = make_cluster(mounts=1)
     (cluster.m / "web").mkdir()
-    line = b"x" * 1023 + b"\n"
+    if before in ("nothing", "failover"):
+        set_quota()
+    if before == "parked":
+        cluster.cli("admin", "config", "set", "park-after", "1s")
     with logger_mount(cluster, "web1", "/web") as host:
-        with opened(host.point / "a.log") as one, opened(host.point / "b.log") as other:
-            for log in one, other:
+        with contextlib.ExitStack() as stack:
+            logs = [stack.enter_context(opened(host.point / name)) for name in names]
+            for log in logs:
                 write_synced(log, line)
             host.await_drained()
-            cluster.cli("quota", "set", "/web", "--bytes", "1M")
-            wait_until(lambda: not quota_of(cluster, "/web")["counting"], what="logs are charged")
-            for log in one, other:
-                for _ in range(written // len(line) - 1):
+            if before == "failover":
+                cluster.kill("master")
+                cluster.restart("master")
+            elif before != "nothing":
+                if before == "parked":
+                    wait_until(lambda: all(one["state"] == "parked" for one in chunks()))
+                set_quota()
+                wait_until(lambda: all(one["state"] != "open" for one in chunks()))
+            for _ in range(written // len(line) - 1):
+                for log in logs:
                     os.write(log, line)
-        wait_until(lambda: quota_of(cluster, "/web")["used_bytes"] > 2 * (chunk - MIB))
-        assert all(path.stat().st_size <= chunk for path in stored)
-        assert cluster.json("mount-stats", host.point)["spool"]["bytes"] >= 2 * (written - chunk)
+        wait_until(lambda: quota_of(cluster, "/web")["used_bytes"] >= quota
+                   and all(one["state"] == "sealed" for one in chunks()))
+        assert quota_of(cluster, "/web")["used_bytes"] <= quota + len(names) * MIB
         cluster.cli("quota", "rm", "/web")
         host.await_drained()
-    assert [path.stat().st_size for path in stored] == [written, written]
+    assert {(cluster.m / "web" / name).stat().st_size for name in names} == {written}
+
+
+def test_new_logs_do_not_each_get_the_rest_of_a_quota(make_cluster: Callable[..., Cluster]) -> None:
+    """A create comes with a prepared chunk, if that fits."""
+    cluster = make_cluster(mounts=1, chunk_bytes="4M")
+    (cluster.m / "web").mkdir()
+    cluster.cli("quota", "set", "/web", "--bytes", "24M")
+    names = [f"web/{number}.log" for number in range(12)]
+    for name in names:
+        append(cluster.m / name)
+    room = [cluster.admin_file(f"/{name}")["chunks"][0]["capacity"] for name in names]
+    assert room[0] == 4 * MIB and sum(room) <= 24 * MIB + len(names) * MIB, room
