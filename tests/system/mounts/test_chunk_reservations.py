@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from tools import wait_until
+
 MIB = 1 << 20
 CHUNK_BYTES = 16 * MIB
 BLOCK = random.randbytes(MIB // 2)
@@ -51,8 +53,9 @@ def test_stream_keeps_its_reserved_chunk_when_the_quota_is_lowered(make_cluster,
             written += file.write(BLOCK)
             os.fsync(file.fileno())
         cluster.cli("quota", "set", "/d", "--bytes", "1M")
+        wait_until(lambda: cluster.admin_file("/d/log")["chunks"][0]["state"] == "sealed")
         if rotates:
             cluster.cli("rotate", "/d/log", "--now")
-        expected = (written if rotates else CHUNK_BYTES) + CHUNK_BYTES
+        expected = written + CHUNK_BYTES
         written += stream_until_refused(cluster.m / "d/log")
     assert sum(path.stat().st_size for path in (cluster.m2 / "d").iterdir()) == written == expected
