@@ -124,12 +124,7 @@ absl::StatusOr<bool> FileSelector::AddVacant(const std::string& path) {
 }
 
 absl::Status FileSelector::AddListed(const PathMatch& match) {
-  APPENDFS_ASSIGN_OR_RETURN(FileStatus status, StatusOfMatch(client_, match));
-  // A file that was rotated after the listing was still selected as the current one of its log.
-  if (!match.entry.status && status.rotated && options_.ReadsLogs()) {
-    const absl::StatusOr<FileStatus> now = client_.Lookup(match.directory, match.entry.name);
-    if (now.ok() && now->log == status.log) status = *now;
-  }
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, StatusOfMatch(client_, match));
   files_.push_back({.path = match.path,
                     .status = status,
                     .mtime_known = match.entry.status || !status.growing,

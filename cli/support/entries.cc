@@ -5,6 +5,8 @@
 #include "cli/support/access.h"
 #include "cli/support/format.h"
 #include "cli/support/paths.h"
+#include "client/meta/file_status.h"
+#include "common/log_chain.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -18,13 +20,14 @@ constexpr int kMaxListings = 3;
 // each wait for a timeout.
 absl::Status FindStatus(Client& client, InodeId directory, const std::string& path, Entry& entry,
                         bool& answered) {
-  if (answered) {
-    const absl::StatusOr<FileStatus> status = client.Stat(entry.status.inode);
-    if (status.ok()) entry.status = *status;
-    answered = !IsTransient(status.status());
-    if (answered) return status.status();
+  APPENDFS_ASSIGN_OR_RETURN(entry.status,
+                            StatusOfEntry(client, directory, {entry.name, entry.status.inode}));
+  if (answered && entry.status.growing) {
+    const absl::StatusOr<FileStatus> now = client.Stat(entry.status.inode);
+    if (now.ok()) entry.status = WithLaterLength(entry.status, *now);
+    answered = !IsTransient(now.status());
+    if (answered) return now.status();
   }
-  APPENDFS_ASSIGN_OR_RETURN(entry.status, client.Lookup(directory, entry.name));
   if (entry.status.growing)
     entry.end_unknown = MakeError(
         v1::TIMED_OUT,
@@ -69,6 +72,19 @@ absl::StatusOr<std::vector<Entry>> ReadAllowed(Client& client, const FileStatus&
 }
 
 }  // namespace
+
+absl::StatusOr<FileStatus> StatusOfEntry(Client& client, InodeId directory,
+                                         const DirectoryEntry& entry) {
+  if (entry.status) return *entry.status;
+  // Unlike Stat, a lookup needs no chunkserver, and returns the name and its role together.
+  absl::StatusOr<FileStatus> status = client.Lookup(directory, entry.name);
+  if (status.ok() ? status->inode == entry.inode : !HasReason(status.status(), v1::NO_ENTRY))
+    return status;
+  status = client.Stat(entry.inode);
+  // The file has lost the name since, so only the name tells what it was then.
+  if (status.ok()) status->rotated &= HasRotationStamp(entry.name);
+  return status;
+}
 
 absl::StatusOr<std::vector<Entry>> ListDirectory(Client& client, const FileStatus& directory,
                                                  const std::string& path) {

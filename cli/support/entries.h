@@ -29,4 +29,9 @@ absl::StatusOr<std::vector<Entry>> ListForReading(Client& client, FileStatus dir
 absl::StatusOr<std::vector<Entry>> ListNames(Client& client, const FileStatus& directory,
                                              const std::string& path);
 
+// Returns the status of a listed file, even if it has lost its name since. A file that was listed
+// as the current one of its log is not `rotated`. The size is as in Client::Lookup.
+absl::StatusOr<FileStatus> StatusOfEntry(Client& client, InodeId directory,
+                                         const DirectoryEntry& entry);
+
 }  // namespace appendfs::cli

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "cli/support/access.h"
+#include "cli/support/entries.h"
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
 #include "client/follow/target_walk.h"
@@ -26,11 +27,7 @@ absl::StatusOr<std::vector<PathMatch>> ExpandPatterns(NameCache& names,
 }
 
 absl::StatusOr<FileStatus> StatusOfMatch(Client& client, const PathMatch& match) {
-  if (match.entry.status) return *match.entry.status;
-  // Unlike Stat, a lookup needs no chunkserver.
-  absl::StatusOr<FileStatus> status = client.Lookup(match.directory, match.entry.name);
-  if (status.ok() ? status->inode != match.entry.inode : HasReason(status.status(), v1::NO_ENTRY))
-    status = client.Stat(match.entry.inode);
+  absl::StatusOr<FileStatus> status = StatusOfEntry(client, match.directory, match.entry);
   if (HasReason(status.status(), v1::NO_ENTRY))
     return VanishedFileError(client, match.path, {.inode = match.entry.inode});
   return status;

@@ -24,8 +24,7 @@ absl::StatusOr<std::vector<PathMatch>> ExpandPatterns(NameCache& names,
                                                       bool recurses,
                                                       std::vector<NameScope>* scopes = nullptr);
 
-// Returns the status of the file that has matched, even if it has lost that path since. The size is
-// as in Client::Lookup.
+// Like StatusOfEntry. If the file is gone, the error names the bytes that it had.
 absl::StatusOr<FileStatus> StatusOfMatch(Client& client, const PathMatch& match);
 
 }  // namespace appendfs::cli

@@ -85,9 +85,13 @@ absl::Status FollowedLog::Insert(const FileStatus& status, Start start, const st
 
 absl::Status FollowedLog::FindStart(Part& part) {
   const FollowOptions& options = context_.options;
-  const FileStatus status = part.file.status();
+  FileStatus status = part.file.status();
   const std::string& path = part.path.empty() ? path_ : part.path;
-  if (part.file.is_final() && options.skips_rotated && options.skips_rotated(path, status)) {
+  // The file that had the log's own path stands for the log, even if it has been rotated since.
+  const bool is_current = part.path.empty() && !key_.is_single_file;
+  status.rotated &= !is_current;
+  if (part.file.is_final() && !is_current && options.skips_rotated &&
+      options.skips_rotated(path, status)) {
     part.file.Seek(status.size);
   } else if (options.find_start) {
     APPENDFS_RETURN_IF_ERROR(part.file.Open());

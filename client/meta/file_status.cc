@@ -67,6 +67,15 @@ FileStatus StatusAtMaster(const v1::Entry& entry) {
   return status;
 }
 
+FileStatus WithLaterLength(FileStatus listed, const FileStatus& later) {
+  listed.size = later.size;
+  listed.doubtful_size = later.doubtful_size;
+  listed.growing = later.growing;
+  listed.mtime_ns = later.mtime_ns;
+  listed.ctime_ns = later.ctime_ns;
+  return listed;
+}
+
 v1::Entry EntryOfPlan(const v1::FilePlan& plan) {
   v1::Entry entry;
   *entry.mutable_attributes() = plan.attributes();
@@ -267,8 +276,10 @@ std::vector<absl::StatusOr<FileStatus>> StatusResolver::CompleteAll(
     tails.push_back(entry.has_tail() ? &entry.tail() : nullptr);
   std::vector<std::shared_ptr<PendingLength>> pending_lengths = RequestLengths(tails, deadline);
   std::vector<absl::StatusOr<FileStatus>> all;
-  for (size_t i = 0; i < entries.size(); ++i)
-    all.push_back(Finish(entries[i], std::move(pending_lengths[i]), deadline));
+  for (size_t i = 0; i < entries.size(); ++i) {
+    auto& status = all.emplace_back(Finish(entries[i], std::move(pending_lengths[i]), deadline));
+    if (status.ok()) *status = WithLaterLength(StatusAtMaster(entries[i]), *status);
+  }
   return all;
 }
 

@@ -24,6 +24,10 @@ FileStatus ToFileStatus(const v1::Entry& entry, const std::optional<TailLength>&
 // Returns what the master alone knows. The size and the times are exact unless the result is
 // `growing`, which a file with a parked tail is not.
 FileStatus StatusAtMaster(const v1::Entry& entry);
+// Returns `listed` with the size and the times of `later`, a newer status of the same file. The
+// rest must stay as it was listed: a file that is `rotated` by now has had its name as the current
+// file of its log, and a search would otherwise take it alone instead of that log.
+FileStatus WithLaterLength(FileStatus listed, const FileStatus& later);
 // Converts a plan that has all chunks of its file.
 v1::Entry EntryOfPlan(const v1::FilePlan& plan);
 
@@ -55,7 +59,8 @@ class StatusResolver {
   // size.
   std::optional<FileStatus> AllButSize(InodeId inode) const;
   absl::StatusOr<FileStatus> Complete(const v1::Entry& entry, Duration deadline);
-  // Completes all entries, with one request per primary. The results are in the same order.
+  // Completes all entries, with one request per primary, as WithLaterLength does. The results are
+  // in the same order.
   std::vector<absl::StatusOr<FileStatus>> CompleteAll(const std::vector<v1::Entry>& entries,
                                                       Duration deadline);
   // Completes the entries whose tails are unchanged, without a request to the master.

@@ -42,7 +42,8 @@ std::vector<CompletedEntry> CompleteEntries(SearchQueries& cluster,
       if (i >= statuses.size() || !statuses[i].ok()) {
         remaining.push_back(changed[i]);
       } else if (statuses[i]->inode == InodeId(entries[changed[i]].attributes().inode())) {
-        all[changed[i]] = {statuses[i], std::move(plans[static_cast<int>(i)])};
+        all[changed[i]] = {WithLaterLength(StatusAtMaster(entries[changed[i]]), *statuses[i]),
+                           std::move(plans[static_cast<int>(i)])};
         deadline = std::chrono::steady_clock::now() + kTimeout;
       }
     }

@@ -13,9 +13,9 @@ struct CompletedEntry {
   std::optional<v1::FilePlan> newer_plan = std::nullopt;
 };
 
-// Returns the current status of each entry, in the same order. The files whose last chunks have
-// changed are planned again together, as long as that completes one in each second. The others get
-// an error; Client::Stat waits longer.
+// Returns each entry with its current length (WithLaterLength), in the same order. The files whose
+// last chunks have changed are planned again together, as long as that completes one in each
+// second. The others get an error; Client::Stat waits longer.
 std::vector<CompletedEntry> CompleteEntries(SearchQueries& cluster,
                                             const std::vector<v1::Entry>& entries);
 

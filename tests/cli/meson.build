@@ -13,6 +13,7 @@ if is_variable('client')
       dependencies: [cli, master_chunks, gtest, gmock]),
     suite: 'unit', protocol: 'gtest')
   test('selection_model', executable('selection_model_test', 'files/selection_model_test.cc',
+      'files/rotation_race_test.cc',
       include_directories: root, override_options: test_options,
       dependencies: [cli, memory_tables, gtest]),
     suite: 'unit', protocol: 'gtest', timeout: 120)

@@ -31,7 +31,8 @@ class ModelClient final : public cli::FakeClient, public LogQueries, public Sear
   // Decides whether a change is reported late, unless the watcher has caught up.
   std::function<bool()> delays_change = [] { return false; };
   std::multiset<uint64_t> open_inodes;
-  bool has_plans = true;  // false for a master of release 0.5.0
+  bool has_plans = true;    // false for a master of release 0.5.0
+  bool has_lengths = true;  // if false, listings and plans time out for the lengths of open chunks
 
   absl::StatusOr<FileStatus> Lookup(InodeId parent, std::string_view name) override {
     APPENDFS_RETURN_IF_ERROR(before_request());
@@ -63,7 +64,7 @@ class ModelClient final : public cli::FakeClient, public LogQueries, public Sear
     DirectoryPage page{.end = listed.end(), .parent = InodeId(listed.parent())};
     for (const v1::DirectoryEntry& one : listed.entries()) {
       page.entries.push_back({one.name(), InodeId(one.inode()), one.type()});
-      if (one.has_entry())
+      if (one.has_entry() && (has_lengths || !with_lengths || !one.entry().has_tail()))
         page.entries.back().status =
             with_lengths ? WithLength(one.entry()) : StatusAtMaster(one.entry());
     }
@@ -81,13 +82,21 @@ class ModelClient final : public cli::FakeClient, public LogQueries, public Sear
   absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
       v1::PlanSearchRequest request) override {
     APPENDFS_RETURN_IF_ERROR(before_request());
-    if (!has_plans) return std::nullopt;
+    if (!has_plans || (!has_lengths && request.files_size() > 0)) return std::nullopt;
     return std::optional(appendfs::PlanSearch(ns_.tables(), request));
   }
   std::vector<absl::StatusOr<FileStatus>> AddLengths(
       const std::vector<v1::Entry>& entries) override {
+    const bool is_answered = before_request().ok() && has_lengths;
     std::vector<absl::StatusOr<FileStatus>> statuses;
-    for (const v1::Entry& entry : entries) statuses.emplace_back(WithLength(entry));
+    for (const v1::Entry& entry : entries) {
+      const auto now = GetEntry(ns_.tables(), InodeId(entry.attributes().inode()));
+      if (!entry.has_tail() ||
+          (is_answered && now.ok() && now->tail().handle() == entry.tail().handle()))
+        statuses.emplace_back(WithLength(entry));
+      else
+        statuses.emplace_back(MakeError(v1::TIMED_OUT, "the size could not be confirmed"));
+    }
     return statuses;
   }
   void ScanChunks(std::vector<Scan>&) override {}

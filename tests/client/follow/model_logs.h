@@ -109,6 +109,12 @@ class ModelLogs final : public Clock {
       if (!entry.file.rotated()) Append(entry.path, /*must_end_line=*/true);
   }
 
+  void AppendLine(const std::string& path) { Append(path, /*must_end_line=*/true); }
+  // Waits first, so that the rotated file gets another time stamp than its predecessor.
+  void RotateLater(const std::string& path) {
+    Pass(std::chrono::seconds(2));
+    Rotate(path);
+  }
   // Logs a line and removes its file, as a short job does.
   void RunJob(const std::string& path) {
     Append(path, /*must_end_line=*/true);

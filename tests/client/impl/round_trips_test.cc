@@ -141,6 +141,7 @@ class FakeCountedMaster final : public FakeMasterClient {
   }
   Result<v1::Entry> Call(const v1::GetAttributesRequest& request, Duration) override {
     log_.Add("attributes");
+    if (during_stat) during_stat();
     v1::Entry entry = Find(request.inode());
     if (InodeId(request.inode()) == kRootInode) entry.mutable_attributes()->set_type(v1::DIRECTORY);
     return entry;
@@ -199,7 +200,7 @@ class FakeCountedMaster final : public FakeMasterClient {
   }
 
   std::map<std::string, v1::Entry> entries;
-  std::function<void()> during_list;
+  std::function<void()> during_list, during_stat;
 
  private:
   v1::Entry Find(uint64_t inode) const {
@@ -261,14 +262,14 @@ class RoundTripsTest : public testing::Test {
     chunks_.content[number] = content;
     return InodeId(number);
   }
-  void Connect() {
+  void Connect(bool has_cache = true) {
     static const SystemClock clock;
-    auto meta_cache = std::make_unique<MetaCache>();
+    auto meta_cache = has_cache ? std::make_unique<MetaCache>() : nullptr;
     meta_cache_ = meta_cache.get();
     auto session = Session::Open(*master_, clock, {}, clock.Monotonic() + std::chrono::seconds(9));
     ASSERT_TRUE(session.ok());
     client_ = std::make_unique<ClientImpl>(std::make_unique<ClientComponents>(
-        ClientOptions{.keep_names = true}, MakeThreadExecutor("timers"),
+        ClientOptions{.keep_names = has_cache}, MakeThreadExecutor("timers"),
         MakeThreadExecutor("background"), std::move(meta_cache), std::move(master_),
         *std::move(session)));
     log_.Take();
@@ -320,6 +321,20 @@ TEST_F(RoundTripsTest, Guest_SeesItsDirectoryAsRoot_AndNothingAboveIt) {
     ASSERT_TRUE(found.ok()) << path << ": " << found.status();
     EXPECT_EQ(found->inode, InodeId(57)) << path;
   }
+}
+
+TEST_F(RoundTripsTest, Listing_FileIsRotatedBeforeItsLengthIsKnown_StaysTheCurrentFile) {
+  Add("app.log", v1::RECOVERING, "line\n");
+  master_->during_stat = [&entry = master_->entries["app.log"]] {
+    entry.clear_tail();
+    entry.mutable_attributes()->set_sealed_bytes(5);
+    entry.mutable_attributes()->set_rotated(true);
+  };
+  Connect(/*has_cache=*/false);
+  const DirectoryPage page = client_->ReadDirectory(kRootInode, "", 10, true).value();
+  const FileStatus status = page.entries.at(0).status.value_or(FileStatus());
+  EXPECT_EQ(status.size, 5u);
+  EXPECT_FALSE(status.rotated);
 }
 
 TEST_F(RoundTripsTest, ExclusiveOpenOfADanglingSymlink_FailsWithEntryExists) {
