@@ -322,7 +322,7 @@ struct SpoolReport {
 struct OpenOptions {
   bool create = false;
   bool exclusive = false;  // with `create`, fail if the file already exists
-  uint32_t mode = 0644;
+  uint32_t mode = 0644;    // of a new file, less the umask
 };
 
 class Client {

@@ -94,8 +94,8 @@ func (c *Client) WriteFile(ctx context.Context, name string, data []byte, perm f
 }
 
 // AppendFile appends one record atomically, even with concurrent writers, and returns when it is
-// durable on two servers. A missing file is created with mode 0644. For frequent appends, keep the
-// file open with [Client.OpenFile].
+// durable on two servers. A missing file is created with mode 0644, less the umask. For frequent
+// appends, keep the file open with [Client.OpenFile].
 func (c *Client) AppendFile(ctx context.Context, name string, record []byte) error {
 	file, err := c.OpenFile(ctx, name, os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {

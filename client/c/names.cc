@@ -9,6 +9,7 @@
 #include "client/c/handles.h"
 #include "client/c/path_lookup.h"
 #include "client/meta/path.h"
+#include "common/os/umask.h"
 #include "common/str_cat.h"
 
 namespace appendfs::c {
@@ -121,7 +122,7 @@ absl::Status MakeDirectory(appendfs_client* client, const char* path, mode_t mod
   APPENDFS_ASSIGN_OR_RETURN(const ParentAndEntry location, ResolveParent(*client->client, path));
   if (!IsEntry(location)) return Refuse(v1::ENTRY_EXISTS, path, "file exists");
   const NodeSpec spec{
-      .type = v1::DIRECTORY, .mode = mode & 07777, .uid = geteuid(), .gid = getegid()};
+      .type = v1::DIRECTORY, .mode = mode & 07777 & ~Umask(), .uid = geteuid(), .gid = getegid()};
   return WithPath(path, client->client->MakeNode(location.parent, location.name, spec).status());
 }
 

@@ -15,6 +15,7 @@
 #include "common/log_chain.h"
 #include "common/open_file_refusal.h"
 #include "common/os/boot_clock.h"
+#include "common/os/umask.h"
 #include "common/str_cat.h"
 #include "common/util/backoff.h"
 #include "common/util/path_prefix.h"
@@ -162,7 +163,7 @@ absl::StatusOr<std::shared_ptr<File>> ClientImpl::OpenResolved(std::string_view 
       return MakeError(v1::IS_DIRECTORY,
                        StrCat("'", path, "': a path that ends in a slash cannot name a new file"));
     NodeSpec spec;
-    spec.mode = options.mode;
+    spec.mode = options.mode & ~Umask();
     spec.uid = geteuid();
     spec.gid = getegid();
     spec.exclusive = options.exclusive;

@@ -52,7 +52,7 @@ void appendfs_disconnect(appendfs_client* client);
 typedef struct appendfs_file appendfs_file;
 
 /* Opens a file, like open(2). `flags` is O_RDONLY, O_WRONLY or O_RDWR, optionally with O_CREAT
- * and O_EXCL. With O_CREAT, `mode` is used as given; the umask does not apply. Every write is an
+ * and O_EXCL. With O_CREAT, a new file gets `mode`, less the umask. Every write is an
  * append, with or without O_APPEND. O_TRUNC fails with EPERM. */
 appendfs_file* appendfs_open(appendfs_client* client, const char* path, int flags, mode_t mode);
 /* Flushes like appendfs_flush, with the same errors, and frees the handle even on failure. */

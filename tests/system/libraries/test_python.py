@@ -349,3 +349,19 @@ def test_log_handler_leaves_the_spool_to_its_client(here, tmp_path):
         handler.emit(logging.makeLogRecord({"msg": "line"}))
         handler.close()
     assert (here.m / "log").read_text() == "line\n"
+
+
+def test_new_files_and_directories_get_the_umask(here: Here, client: "appendfs.Client") -> None:
+    for mask in 0o077, 0o027:
+        top = f"{here.name}/{mask:o}"
+        old = os.umask(mask)
+        try:
+            client.mkdir(top, 0o777)
+            client.open(f"{top}/open", "a", permissions=0o666).close()
+            handler = appendfs.LogHandler(f"{top}/handler", master=here.cluster.master)
+        finally:
+            os.umask(old)
+        handler.handle(logging.makeLogRecord({"msg": "line", "levelno": logging.INFO}))
+        handler.close()
+        modes = [client.stat(f"{top}/{name}").st_mode & 0o777 for name in ("", "open", "handler")]
+        assert modes == [0o777 & ~mask, 0o666 & ~mask, 0o644 & ~mask]
