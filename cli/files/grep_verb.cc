@@ -89,15 +89,16 @@ absl::Status CompletePatterns(GrepArguments& grep, const Context& context) {
     return MakeError(v1::INVALID, "grep: give only one of -G, -E, -P and -F");
   LineSearch& search = grep.options.search;
   search.syntax.dialect = grep.fixed      ? Dialect::kFixed
-                          : grep.basic    ? Dialect::kBasic
                           : grep.extended ? Dialect::kExtended
                           : grep.perl     ? Dialect::kPerl
-                                          : Dialect::kRe2;
+                                          : Dialect::kBasic;
   search.syntax.bytes = LocaleAsksForBytes();
   search.patterns = grep.patterns;
   for (const std::string& path : grep.pattern_files)
     APPENDFS_RETURN_IF_ERROR(ReadPatternFile(path, search.patterns, context));
-  return absl::OkStatus();
+  if (grep.basic || search.syntax.dialect != Dialect::kBasic) return absl::OkStatus();
+  APPENDFS_RETURN_IF_ERROR(CheckUnambiguous(search.patterns));
+  return CheckUnambiguous(search.required);
 }
 
 // The last --include or --exclude that matches a name decides, so their order matters.
@@ -319,9 +320,11 @@ void AddGrepVerb(CLI::App& app, Context& context) {
   verb->add_flag("--follow", grep->options.follow,
                  "Like --merge, and then keep printing the matching lines that are appended");
   grep->times.AddTo(*verb);
-  verb->add_option("PATTERN", grep->first,
-                   "Pattern to search for, by default in RE2 syntax; with -e or -f, the first path")
-      ->required();
+  verb->add_option("PATTERN", grep->first, "Pattern to search for; with -e or -f, the first path")
+      ->required()
+      ->each([&context, verb](const std::string& first) {
+        if (verb->count("-e") + verb->count("-f") > 0) context.paths.push_back(first);
+      });
   context.ReadsPath(verb->add_option(
       "PATH", grep->paths, "Files or patterns; gzip, zstd, xz, bzip2, lz4 and UTF-16 are decoded"));
 }

@@ -26,8 +26,7 @@ CharSet SetOf(std::u32string_view members) {
 std::optional<CharSet> ShorthandClass(char letter, const PatternCursor& cursor) {
   const bool only_ascii = !cursor.options().HasUnicodeClasses();
   if (letter == 'w') return NamedClass("word", only_ascii);
-  if (letter == 's')
-    return cursor.Is(Dialect::kRe2) ? SetOf(U"\t\n\f\r ") : NamedClass("space", only_ascii);
+  if (letter == 's') return NamedClass("space", only_ascii);
   if (letter == 'd' && !cursor.Is(Dialect::kBasic)) return CharSet('0', '9');
   if (!cursor.Is(Dialect::kPerl)) return std::nullopt;
   if (letter == 'v') return SetOf(U"\n\v\f\r\x85\x2028\x2029");

@@ -3,7 +3,6 @@
 namespace appendfs {
 
 enum class Dialect {
-  kRe2,       // the default of `appendfs grep`
   kBasic,     // grep -G
   kExtended,  // grep -E, and the syntax of RE2 in addition
   kPerl,      // grep -P, as far as RE2 can match it
@@ -12,7 +11,7 @@ enum class Dialect {
 
 // How patterns are interpreted, as in grep(1).
 struct PatternOptions {
-  Dialect dialect = Dialect::kRe2;
+  Dialect dialect = Dialect::kPerl;
   bool ignore_case = false;
   bool whole_word = false;  // no word character may be adjacent to the match
   bool whole_line = false;
@@ -20,8 +19,8 @@ struct PatternOptions {
   // invalid byte counts as a character that belongs to no class.
   bool bytes = false;
 
-  // Returns true if classes and word boundaries know the letters of all languages. In RE2 and Perl
-  // they know only ASCII.
+  // Returns true if classes and word boundaries know the letters of all languages. In Perl they
+  // know only ASCII.
   bool HasUnicodeClasses() const {
     return !bytes && (dialect == Dialect::kBasic || dialect == Dialect::kExtended);
   }

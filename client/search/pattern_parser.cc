@@ -230,7 +230,7 @@ class PatternParser {
     if (c < '1' || c > '9') return false;
     // RE2 reads several digits as an octal code, and grep(1) as a group number and plain digits.
     const bool is_octal = c <= '7' && rest.size() > 1 && rest[1] >= '0' && rest[1] <= '7';
-    return !is_octal || IsBasic() || (!cursor_.Is(Dialect::kRe2) && c - '0' <= groups_);
+    return !is_octal || IsBasic() || c - '0' <= groups_;
   }
 
   absl::Status ParseEscape(Nodes& sequence) {

@@ -22,83 +22,51 @@ constexpr size_t kMaxStringsForServers = 200;
 
 bool IsOneOf(char c, std::string_view all) { return all.find(c) != std::string_view::npos; }
 
-std::string WithFlags(std::string_view difference, std::string_view flag = "-P") {
-  return StrCat("here ", difference, "; use -G to read the pattern as grep(1) does, or ", flag,
-                " to keep this meaning");
-}
-
-std::string OperatorWarning(std::string_view sign) {
-  return WithFlags(StrCat(sign, " is an operator, not plain text"), "-E");
-}
-
-std::string AsciiWarning(std::string_view name) {
-  return WithFlags(StrCat(name, " knows only ASCII characters"));
-}
-
-std::string EscapeWarning(std::string_view escape, bool bytes) {
-  const std::string_view sign = escape.substr(1);
-  if (IsOneOf(sign[0], "|+?(){<>"))
-    return WithFlags(StrCat(escape, " is a plain ", sign, " (the operator is written ",
-                            IsOneOf(sign[0], "<>") ? "\\b" : sign, ")"));
-  if (IsOneOf(sign[0], "`'")) return WithFlags(StrCat(escape, " is a plain ", sign));
-  if (IsOneOf(sign[0], "wWsSbB")) return bytes ? "" : AsciiWarning(escape);
-  return absl::ascii_isalnum(sign[0]) ? WithFlags(StrCat(escape, " is an escape of RE2")) : "";
-}
-
-// Checks the bracket expression at the start of `rest`, and removes it.
-std::string BracketWarning(std::string_view& rest, bool bytes) {
+// Removes the bracket expression at the start of `rest`, up to the first part of it that POSIX and
+// Perl read differently. Returns that part, or "".
+std::string_view SkipBrackets(std::string_view& rest) {
   rest.remove_prefix(rest.starts_with("[^") ? 2 : 1);
   for (bool is_first = true; !rest.empty() && (is_first || rest[0] != ']'); is_first = false) {
     size_t length = 1;
-    if (rest.starts_with("\\\\")) {
+    if (rest.starts_with("\\\\"))
       length = 2;
-    } else if (rest[0] == '\\') {
-      return WithFlags("\\ in brackets is an escape, not plain text");
-    } else if (rest.starts_with("[.") || rest.starts_with("[=")) {
-      return WithFlags(StrCat(rest.substr(0, 2), " in brackets is plain text"));
-    } else if (rest.starts_with("[:") && rest.find(":]", 2) != std::string_view::npos) {
+    else if (rest[0] == '\\' || rest.starts_with("[.") || rest.starts_with("[="))
+      return rest.substr(0, 2);
+    else if (rest.starts_with("[:") && rest.find(":]", 2) != std::string_view::npos)
       length = rest.find(":]", 2) + 2;
-      const std::string_view name = rest.substr(0, length);
-      if (!bytes && !name.ends_with("digit:]")) return AsciiWarning(name);
-    } else if (const std::string_view items = rest.substr(0, rest.find(']'));
-               is_first && items.size() > 2 && items[0] == ':' && items.back() == ':' &&
-               absl::ascii_isalpha(items[1])) {
-      return StrCat("a class is written [[", items, "]], not [", items, "]");
-    }
     rest.remove_prefix(length);
   }
   if (!rest.empty()) rest.remove_prefix(1);
   return "";
 }
 
-// RE2 takes a brace as plain text unless it starts {n}, {n,} or {n,m}.
+// Perl takes a brace as plain text unless it starts {n}, {n,} or {n,m}.
 bool StartsWithCounts(std::string_view text) {
   const size_t end = text.find_first_not_of("0123456789,", 1);
   return text[0] == '{' && end != std::string_view::npos && text[end] == '}' &&
          absl::ascii_isdigit(text[1]);
 }
 
-// Returns a warning if grep(1), whose default is POSIX basic syntax, would read this valid RE2
-// pattern differently, and an empty string otherwise. The warning names the first difference and
-// the flags that select each reading. `bytes` is as in PatternOptions.
-std::string DialectWarning(std::string_view pattern, bool bytes) {
-  if (pattern.starts_with("^*")) return OperatorWarning("*");
-  std::string warning;
-  for (std::string_view rest = pattern.substr(pattern.starts_with('^') ? 1 : 0);
-       !rest.empty() && warning.empty();) {
+// Returns the first part of `pattern` that is an operator or an escape in only some dialects, or
+// "".
+std::string_view FindAmbiguity(std::string_view pattern) {
+  if (pattern.starts_with("^*")) return "*";
+  for (std::string_view rest = pattern.substr(pattern.starts_with('^') ? 1 : 0); !rest.empty();) {
     if (rest[0] == '[') {
-      warning = BracketWarning(rest, bytes);
+      if (const std::string_view part = SkipBrackets(rest); !part.empty()) return part;
     } else if (rest[0] == '\\' && rest.size() > 1) {
-      warning = EscapeWarning(rest.substr(0, 2), bytes);
+      if (IsOneOf(rest[1], "|+?(){<>`'") ||
+          (absl::ascii_isalnum(rest[1]) && !IsOneOf(rest[1], "wWsSbB")))
+        return rest.substr(0, 2);
       rest.remove_prefix(2);
     } else {
       if (IsOneOf(rest[0], "|+?(^") || (rest[0] == '$' && rest.size() > 1) ||
           StartsWithCounts(rest))
-        warning = OperatorWarning(rest.substr(0, 1));
+        return rest.substr(0, 1);
       rest.remove_prefix(1);
     }
   }
-  return warning;
+  return "";
 }
 
 std::vector<std::string> SplitAtNewlines(const std::vector<std::string>& patterns) {
@@ -146,9 +114,7 @@ absl::StatusOr<CompiledPatterns> CompileExpressions(const std::vector<std::strin
     APPENDFS_ASSIGN_OR_RETURN(ParsedPattern parsed, ParsePattern(pattern, options));
     any.children.push_back(std::move(parsed.root));
     if (parsed.has_lazy_repetition) longest = false;
-    if (compiled.warning.empty())
-      compiled.warning = options.dialect == Dialect::kRe2 ? DialectWarning(pattern, options.bytes)
-                                                          : parsed.warning;
+    if (compiled.warning.empty()) compiled.warning = parsed.warning;
   }
   auto matcher = RegexMatcher::Create(any, options, longest);
   if (!matcher.ok())
@@ -173,13 +139,28 @@ absl::StatusOr<CompiledPatterns> CompilePatterns(const std::vector<std::string>&
   } else {
     APPENDFS_ASSIGN_OR_RETURN(compiled, CompileExpressions(lines, options));
   }
+  const auto may_have_class = [](const std::string& pattern) {
+    return pattern.find_first_of("\\[") != std::string::npos;
+  };
   const bool needs_letters =
-      options.ignore_case || options.whole_word || options.HasUnicodeClasses();
+      options.ignore_case || options.whole_word ||
+      (options.HasUnicodeClasses() && std::ranges::any_of(patterns, may_have_class));
   if (needs_letters && !options.bytes && !HasUnicodeLocale())
     compiled.warning =
         "the locale C.UTF-8 is missing, so only ASCII letters are known; install it, or set "
         "LC_ALL=C";
   return compiled;
+}
+
+absl::Status CheckUnambiguous(const std::vector<std::string>& patterns) {
+  for (const std::string& pattern : SplitAtNewlines(patterns))
+    if (const std::string_view part = FindAmbiguity(pattern); !part.empty())
+      return MakeError(
+          v1::INVALID,
+          StrCat("the pattern ", Quoted(pattern), " is ambiguous, because the meaning of ", part,
+                 " depends on the syntax: choose -G (the default of grep(1)), -E, "
+                 "-P, or -F for plain text"));
+  return absl::OkStatus();
 }
 
 bool IsByteLocale(std::string_view name) {

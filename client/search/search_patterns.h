@@ -24,6 +24,10 @@ struct CompiledPatterns {
 absl::StatusOr<CompiledPatterns> CompilePatterns(const std::vector<std::string>& patterns,
                                                  PatternOptions options);
 
+// Returns INVALID if one of the patterns has different operators in different dialects, so that the
+// user must choose one. The dialects may still differ in which letters a class knows.
+absl::Status CheckUnambiguous(const std::vector<std::string>& patterns);
+
 // Returns true if a locale name, such as "C" or "de_DE.ISO-8859-1", asks for a character set other
 // than UTF-8.
 bool IsByteLocale(std::string_view name);

@@ -101,7 +101,7 @@ TEST(FileSearchTest, Run_RandomCutsAndFailures_AsGrep) {
     };
     const LineSearch search{
         .patterns = {random.Pattern()},
-        .syntax = {.dialect = random.Below(2) == 0 ? Dialect::kRe2 : Dialect::kExtended,
+        .syntax = {.dialect = random.Below(2) == 0 ? Dialect::kPerl : Dialect::kExtended,
                    .ignore_case = random.Below(2) == 0},
         .invert = random.Below(4) == 0,
         .positions = random.Below(2) == 0,

@@ -42,7 +42,7 @@ Strings MatchesIn(const std::string& pattern, const PatternOptions& options,
   return MatchesIn(*CompilePatterns({pattern}, options).value().matcher, line);
 }
 
-std::string WarningFor(const std::string& pattern, const PatternOptions& options = {}) {
+std::string WarningFor(const std::string& pattern, const PatternOptions& options) {
   return CompilePatterns({pattern}, options).value().warning;
 }
 
@@ -103,15 +103,15 @@ TEST(SearchPatternsTest, Compile_Extended_AsGrepAndRe2) {
                              {R"((?i)err\d[\d.]\x41\p{Greek})", "ERR1.aλ", "errd.aλ"}});
 }
 
-TEST(SearchPatternsTest, Compile_Default_IsRe2) {
-  ExpectExamples({}, {{R"(a\|b\<)", "a|b<", "a"},
-                      {R"(r\b)", "rü", "ra"},
-                      {R"(^\w+$)", "a_1", "ü"},
-                      {"a{,2}", "a{,2}", "a"},
-                      {R"(\Qa.\E+\101\t)", "a..A\t", "ab.A\t"},
-                      {"(?P<name>a(?i)b|c)d", "Cd", "CD"},
-                      {R"(^[^\PL[:^alpha:]]$)", "a", "1"},
-                      {"^.$", "€", "ab"}});
+TEST(SearchPatternsTest, Compile_Perl_HasAsciiClassesAndEscapes) {
+  ExpectExamples(kPerl, {{R"(a\|b\<)", "a|b<", "a"},
+                         {R"(r\b)", "rü", "ra"},
+                         {R"(^\w+$)", "a_1", "ü"},
+                         {"a{,2}", "a{,2}", "a"},
+                         {R"(\Qa.\E+\101\t)", "a..A\t", "ab.A\t"},
+                         {"(?P<name>a(?i)b|c)d", "Cd", "CD"},
+                         {R"(^[^\PL[:^alpha:]]$)", "a", "1"},
+                         {"^.$", "€", "ab"}});
 }
 
 TEST(SearchPatternsTest, Compile_InvalidUtf8InLine_CountsAsOneCharacterPerByte) {
@@ -188,14 +188,17 @@ TEST(SearchPatternsTest, Compile_CannotBeSearched_NamesTheCause) {
   expect({"a" + std::string(50'000, '*')}, kExtended, "nested too deeply");
 }
 
-TEST(SearchPatternsTest, Compile_GrepWouldReadItDifferently_Warns) {
+TEST(SearchPatternsTest, CheckUnambiguous_OperatorOfOnlySomeDialects_IsRefused) {
   for (const char* pattern :
        {R"(5[0-9]\{2\})", R"(\(GET\))", "php?id", "unix(sshd)", "a|b", "a{2}", R"(a\|b)", R"(\<a)",
-        R"(\d)", R"(\w)", "a$b", "a^", R"([\.])", "[[:alpha:]]"})
-    EXPECT_NE(WarningFor(pattern).find("use -G"), std::string::npos) << pattern;
-  for (const char* pattern : {"", "^a.*b$", R"(1\.2\[\\)", "[]|(+]", "{\"a\":1}", "[[:digit:]]"})
-    EXPECT_EQ(WarningFor(pattern), "") << pattern;
-  EXPECT_EQ(WarningFor(R"(\b\w)", {.bytes = true}), "");
+        R"(\d)", "a$b", "a^", "^*", R"([\.])", "[[=a=]]", "plain\na+"})
+    EXPECT_TRUE(HasReason(CheckUnambiguous({"plain", pattern}), v1::INVALID)) << pattern;
+  for (const char* pattern :
+       {"", "^a.*b$", R"(1\.2\[\\)", "[]|(+]", "{\"a\":1}", "[[:alpha:]]", R"(\b\w)", "a$\n^b"})
+    EXPECT_EQ(CheckUnambiguous({pattern}), absl::OkStatus()) << pattern;
+}
+
+TEST(SearchPatternsTest, Compile_DoubtfulInItsDialect_Warns) {
   for (const char* pattern : {R"([\.])", "a+?", "*a", R"(\y)"})
     EXPECT_NE(WarningFor(pattern, kExtended), "") << pattern;
   EXPECT_EQ(WarningFor(R"((a|b)+\d[\\].*?)", kExtended), "");

@@ -5,13 +5,14 @@ import json
 import os
 import random
 import re
+import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from cluster import Cluster
+from cluster import APPENDFS, Cluster, environment
 from tools import run
 
 CHUNK = 1 << 20  # lines cross the borders
@@ -150,21 +151,31 @@ def test_grep_ends_with_the_code_of_grep(logs: Cluster, arguments: list[str]) ->
 
 
 @pytest.mark.parametrize(
-    ("arguments", "told"),
-    [
-        ([r"502\|404"], r"\| is a plain |"), (["-vc", r"\<GET\>"], r"written \b"),
-        (["-E", r"502\|404"], ""), (["-F", r"502\|404"], ""), ([r"GET\|\d"], r"\| is a plain |"),
-        (["-c", r"502|nothing\|at all"], "use -G"), (["-q", "id=(7)"], "use -G"),
-        (["-Gc", r"502\|404"], ""), (["-c", r"^10\.0.* 50[0-9] "], ""),
-    ],
-    ids=str,
+    "arguments",
+    [[r"502\|404"], ["502|404"], [r"\<GET\>"], [r"\d"], ["-e", "GET", "-e", "id=(7)"],
+     ["GET", "--and", "50+"], ["-f", "-"]],
+    ids=" ".join,
 )
-def test_grep_tells_of_operators_that_it_does_not_have(
-    logs: Cluster, arguments: list[str], told: str
+def test_grep_refuses_an_ambiguous_pattern_until_a_flag_chooses(
+    logs: Cluster, arguments: list[str]
 ) -> None:
-    """Without a warning, a user of grep(1) would trust a different answer."""
-    said = logs.cli("grep", *arguments, "/web/access.log", check=False).stderr
-    assert told in said if told else said == ""
+    """A user of grep(1) would trust a different answer."""
+    def count(*flags: str) -> subprocess.CompletedProcess[str]:
+        result: subprocess.CompletedProcess[str] = logs.cli(
+            "grep", "-c", *flags, *arguments, "/web/access.log", check=False, input="GET\na?b\n")
+        return result
+
+    refused = count()
+    assert (refused.returncode, refused.stdout) == (2, "") and "choose -G" in refused.stderr
+    for flag in "-G", "-E", "-P", "-F":
+        assert count(flag).returncode in (0, 1)
+
+
+def test_grep_knows_the_letters_that_grep_knows(logs: Cluster) -> None:
+    (logs.m / "letters").write_text("für\nf-r\n")
+    found = run(APPENDFS, "grep", r"^f\wr\b", "/letters",
+                env=environment(APPENDFS_MASTER=logs.master, LC_ALL="C.UTF-8", **logs.identity()))
+    assert (found.stdout, found.stderr) == ("für\n", "")
 
 
 @pytest.mark.alone
@@ -185,7 +196,7 @@ def test_grep_quiet_ends_with_the_first_line(logs: Cluster) -> None:
 
 @pytest.mark.slow
 def test_grep_refuses_what_no_line_can_be_searched_for(logs: Cluster) -> None:
-    refused = logs.cli("grep", "a(b", "/web/access.log", check=False)
+    refused = logs.cli("grep", "-E", "a(b", "/web/access.log", check=False)
     assert refused.returncode == 2
     assert refused.stderr == (
         "appendfs: the pattern 'a(b' cannot be searched for: missing ): a(b\n"

@@ -1,4 +1,4 @@
-"""`appendfs grep` prints what GNU grep prints for the same files, or warns that it does not.
+"""`appendfs grep` prints what GNU grep prints for the same files, or refuses the pattern.
 
 GREP_SEEDS=FIRST-LAST in the environment replays a failure or runs more random cases.
 """
@@ -70,8 +70,8 @@ def test_grep_random_commands_print_what_gnu_grep_prints(logs: Cluster) -> None:
         names = [["small"], ["raw"], ["small", "indexed"]][seed % 3]
         arguments = case.arguments() + [f"{case.locale}/{name}" for name in names]
         gnu, ours = run_both(logs, arguments, case.locale)
-        has_warned = not case.dialect and bool(ours.stderr)
-        if has_warned or b"backtracking limit" in gnu.stderr:
+        is_refused = not case.dialect and ours.returncode == 2 and b"is ambiguous" in ours.stderr
+        if is_refused or b"backtracking limit" in gnu.stderr:
             continue
         if (ours.stdout, ours.returncode, ours.stderr) != (gnu.stdout, gnu.returncode, b""):
             lines = zip(gnu.stdout.split(b"\n"), ours.stdout.split(b"\n"))

@@ -49,7 +49,7 @@ class StockHost:
 
     def check(self) -> None:
         def has_each_line_once() -> bool:
-            found = self.site.on("m1", f"appendfs grep -ro 'marker[0-9]+x' /hosts/{HOST}")
+            found = self.site.on("m1", f"appendfs grep -Ero 'marker[0-9]+x' /hosts/{HOST}")
             lines = re.findall(r"(\w+)/[^/]*:(.*)", found)
             assert sorted(map(" ".join, lines)) == sorted(self.said)
             return True
