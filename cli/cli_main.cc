@@ -118,11 +118,9 @@ int CliMain(int argc, char** argv) {
       [&context](const absl::Status& left) { context.Report(left); });
   if (code < 0) {
     absl::Status valid = cli::ChooseCluster(program.app(), arguments, context);
-    if (valid.ok()) valid = cli::CheckRelativePaths(context);
+    if (valid.ok()) valid = cli::CheckPathsAreUnambiguous(context);
     if (valid.ok()) cli::ConvertToHostPaths(context);
-    const cli::ExitCode result = valid.ok() ? context.action() : context.Report(valid);
-    if (result == cli::ExitCode::kNotFound) cli::ExplainMountedPaths(context);
-    code = static_cast<int>(result);
+    code = static_cast<int>(valid.ok() ? context.action() : context.Report(valid));
   }
   const cli::ExitCode printed = context.Report(output.Finish());
   return code != 0 ? code : static_cast<int>(printed);

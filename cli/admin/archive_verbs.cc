@@ -14,6 +14,7 @@
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/master_paths.h"
+#include "cli/support/parse.h"
 #include "cli/support/paths.h"
 #include "cli/support/progress.h"
 #include "cli/support/run_command.h"
@@ -38,15 +39,10 @@ struct ArchiveRuleArguments {
 
 absl::StatusOr<uint64_t> ParseColdAfter(const std::string& text) {
   if (text == "off") return 0;
-  const absl::StatusOr<std::chrono::milliseconds> time = ParseDuration(text);
-  // A bare 7 is more likely meant as days than as seconds.
-  if (time.ok() && *time >= std::chrono::seconds(1) &&
-      text.find_first_not_of("0123456789. ") != std::string::npos)
-    return static_cast<uint64_t>(*time / std::chrono::seconds(1));
-  return MakeError(
-      v1::INVALID,
-      StrCat("--cold-after '", text,
-             "': expected at least a second with its unit, such as 7d or 12h, or off"));
+  APPENDFS_ASSIGN_OR_RETURN(const auto time, ParseDurationWithUnit("--cold-after", text));
+  if (time < std::chrono::seconds(1))
+    return MakeError(v1::INVALID, "--cold-after must be at least 1s, or 'off'");
+  return static_cast<uint64_t>(time / std::chrono::seconds(1));
 }
 
 absl::Status SetArchiveRule(const MasterAdminClient& master, const ArchiveRuleArguments& arguments,

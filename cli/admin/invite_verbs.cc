@@ -9,8 +9,11 @@
 #include "cli/admin/verbs.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
+#include "cli/support/local_io.h"
+#include "cli/support/parse.h"
 #include "cli/support/paths.h"
 #include "cli/support/run_command.h"
+#include "client/follow/path_pattern.h"
 #include "client/meta/path.h"
 #include "common/security/subject.h"
 #include "common/str_cat.h"
@@ -41,12 +44,10 @@ absl::Status SetExport(const InviteOptions& options, v1::InviteRequest& request)
                             NormalizePath(options.directory.value_or("/")));
   request.set_per_host(options.per_host);
   if (const auto& text = options.retire_after) {
-    // A number without a unit would mean seconds, and retire each host that reboots.
-    const absl::StatusOr<std::chrono::milliseconds> time = ParseDuration(*text, /*bare=*/{});
-    if (!time.ok() || *time < std::chrono::seconds(1))
-      return MakeError(v1::INVALID, StrCat("--retire-after ", *text,
-                                           ": expected a duration with a unit, such as 1h or 7d"));
-    request.set_retire_after_ms(static_cast<uint64_t>(time->count()));
+    APPENDFS_ASSIGN_OR_RETURN(const auto time, ParseDurationWithUnit("--retire-after", *text));
+    if (time < std::chrono::seconds(1))
+      return MakeError(v1::INVALID, "--retire-after must be at least 1s");
+    request.set_retire_after_ms(static_cast<uint64_t>(time.count()));
   }
   v1::Export& terms = *request.mutable_export_();
   APPENDFS_ASSIGN_OR_RETURN(const v1::Rights rights, ParseRights(options.rights.value_or("write")));
@@ -80,11 +81,11 @@ absl::StatusOr<v1::InviteRequest> ToRequest(const InviteOptions& options) {
   request.set_role(role);
   if (role == v1::ROLE_GUEST) APPENDFS_RETURN_IF_ERROR(SetExport(options, request));
   request.set_uses(options.uses);
-  const absl::StatusOr<std::chrono::milliseconds> lifetime = ParseDuration(options.lifetime);
-  if (!lifetime.ok() || lifetime->count() <= 0)
+  APPENDFS_ASSIGN_OR_RETURN(const auto lifetime, ParseDurationWithUnit("--for", options.lifetime));
+  if (lifetime.count() <= 0)
     return MakeError(v1::INVALID, StrCat("--for ", options.lifetime,
                                          ": expected a positive duration such as 1h or 7d"));
-  request.set_lasts_ms(static_cast<uint64_t>(lifetime->count()));
+  request.set_lasts_ms(static_cast<uint64_t>(lifetime.count()));
   if (options.name.empty()) return request;
   APPENDFS_RETURN_IF_ERROR(CheckSubjectName(options.name));
   if (options.uses > 1)
@@ -144,6 +145,15 @@ absl::StatusOr<v1::InviteResponse> Invite(const MasterAdminClient& master,
                                                 ": upgrade the masters first"));
 }
 
+// Refuses an invitation before it exists, and keeps its token from the other users of this machine.
+absl::Status PrepareInvitation(const Context& context, const v1::InviteRequest& request) {
+  if (HasWildcard(request.path())) {
+    APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<Client> client, context.Connect());
+    APPENDFS_RETURN_IF_ERROR(CheckNewDirectory(*client, request.path()));
+  }
+  return MakeOutputPrivate();
+}
+
 void AddInvite(CLI::App& admin, Context& context) {
   auto options = std::make_shared<InviteOptions>();
   CLI::App* invite =
@@ -151,6 +161,8 @@ void AddInvite(CLI::App& admin, Context& context) {
               "Create an invitation (join token) for a new client or server", [&context, options] {
                 const absl::StatusOr<v1::InviteRequest> request = ToRequest(*options);
                 if (!request.ok()) return context.Report(request.status());
+                if (const absl::Status ready = PrepareInvitation(context, *request); !ready.ok())
+                  return context.Report(ready);
                 return RunMutatingCommand(context,
                                           [&request](const MasterAdminClient& master,
                                                      Output& output) -> absl::StatusOr<ExitCode> {

@@ -5,6 +5,7 @@
 #include "cli/admin/verbs.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
+#include "cli/support/parse.h"
 #include "cli/support/run_command.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
@@ -172,7 +173,7 @@ void AddMaintenance(CLI::App& admin, Context& context) {
               request.set_server(options->server);
               if (!options->end) {
                 APPENDFS_ASSIGN_OR_RETURN(std::chrono::milliseconds duration,
-                                          ParseDuration(options->duration));
+                                          ParseDurationWithUnit("--for", options->duration));
                 if (duration.count() <= 0)
                   return MakeError(v1::INVALID, "--for needs a positive duration such as 30m");
                 request.set_duration_ms(static_cast<uint64_t>(duration.count()));

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "cli/admin/verbs.h"
-#include "cli/support/confirm.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
+#include "cli/support/parse.h"
 #include "cli/support/run_command.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
@@ -56,8 +56,9 @@ absl::StatusOr<uint64_t> Parse(const v1::Setting& setting, const std::string& te
   absl::StatusOr<uint64_t> value = MakeError(v1::INVALID, "");
   switch (setting.kind()) {
     case v1::Setting::MILLISECONDS: {
-      const absl::StatusOr<std::chrono::milliseconds> time = ParseDuration(text);
-      if (time.ok()) value = static_cast<uint64_t>(time->count());
+      if (!ParseDuration(text).ok()) break;  // the error below lists the valid values
+      APPENDFS_ASSIGN_OR_RETURN(const auto time, ParseDurationWithUnit(setting.name(), text));
+      value = static_cast<uint64_t>(time.count());
       break;
     }
     case v1::Setting::BYTES:
@@ -154,15 +155,13 @@ absl::StatusOr<ExitCode> Get(const MasterAdminClient& master, const std::string&
 
 // Changes a setting, or resets it if `value` is null.
 absl::StatusOr<ExitCode> Change(const MasterAdminClient& master, const std::string& name,
-                                const std::string* value, const Context& context, Output& output) {
+                                const std::string* value, Output& output) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::Setting setting, Find(master, name));
   v1::ChangeSettingRequest request;
   request.set_name(name);
   request.set_reset(value == nullptr);
   if (value) {
     APPENDFS_ASSIGN_OR_RETURN(uint64_t number, Parse(setting, *value));
-    if (setting.kind() == v1::Setting::MILLISECONDS)
-      APPENDFS_RETURN_IF_ERROR(ConfirmBareSeconds(context, name, *value));
     request.set_value(number);
   }
   APPENDFS_ASSIGN_OR_RETURN(const auto answer, master.Call(std::move(request)));
@@ -197,7 +196,7 @@ void AddSettingVerbs(CLI::App& admin, Context& context) {
   CLI::App* set =
       add("set", "Change a setting; the value persists across restarts",
           [&context](const MasterAdminClient& master, const Arguments& of, Output& output) {
-            return Change(master, of.name, &of.value, context, output);
+            return Change(master, of.name, &of.value, output);
           });
   set->add_option("NAME", arguments->name, "Name of the setting, from 'admin config get'")
       ->required();
@@ -205,7 +204,7 @@ void AddSettingVerbs(CLI::App& admin, Context& context) {
       ->required();
   add("reset", "Reset a setting to its command-line value or default",
       [&context](const MasterAdminClient& master, const Arguments& of, Output& output) {
-        return Change(master, of.name, nullptr, context, output);
+        return Change(master, of.name, nullptr, output);
       })
       ->add_option("NAME", arguments->name, "Name of the setting, from 'admin config get'")
       ->required();

@@ -20,6 +20,7 @@
 #include "cli/console/leader_page_client.h"
 #include "cli/console/verbs.h"
 #include "cli/support/json.h"
+#include "cli/support/local_io.h"
 #include "cli/support/renew_key.h"
 #include "cli/support/stop_signals.h"
 #include "common/clock.h"
@@ -215,6 +216,7 @@ absl::Status ServeConsole(const Context& given, int port) {
     return MakeError(ReasonOf(server.status()),
                      StrCat(server.status().message(), "; choose another --port, or omit it"));
 
+  APPENDFS_RETURN_IF_ERROR(MakeOutputPrivate());  // the address has a secret
   CatchStopSignals();
   const std::string url = (*server)->url() + start_page;
   std::cout << (context.json ? ToText({{"url", url}}) : url) << std::endl;

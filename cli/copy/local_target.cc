@@ -156,9 +156,7 @@ absl::StatusOr<LocalTarget> LocalTarget::Create(const std::string& name,
                                                 const TargetOptions& options) {
   struct stat st {};
   if (IsStandardOutput(name)) {
-    // The shell has created the file of a redirection with the user's umask.
-    if (options.is_secret && fstat(STDOUT_FILENO, &st) == 0 && S_ISREG(st.st_mode))
-      fchmod(STDOUT_FILENO, kSecretMode);
+    if (options.is_secret) APPENDFS_RETURN_IF_ERROR(MakeOutputPrivate());
     return LocalTarget(STDOUT_FILENO, "standard output");
   }
   APPENDFS_ASSIGN_OR_RETURN(const LocalEntry named, OpenParent({.top = name}, "create"));

@@ -102,6 +102,9 @@ ExitCode PutAll(const Context& context, const CopyArguments& arguments) {
   const bool into = there.ok() && there->status.type == v1::DIRECTORY;
   const bool is_missing = HasReason(there.status(), v1::NO_ENTRY);
   if (!there.ok() && !is_missing) return context.Report(there.status());
+  if (is_missing && IsLocalDirectory(sources.front()))
+    if (const absl::Status valid = CheckNewDirectory(**client, target); !valid.ok())
+      return context.Report(valid);
   // Several sources need a target directory. If the target is missing, the error suggests mkdir.
   if (!into && sources.size() > 1)
     return context.Report(
@@ -299,7 +302,10 @@ void AddGet(CLI::App& app, Context& context) {
       ->required();
   verb->add_option("LOCAL", get->rest,
                    "Further files, if any, then the local file or directory, or - for standard "
-                   "output (default: the current directory)");
+                   "output (default: the current directory)")
+      ->each([&context, previous = std::string()](const std::string& path) mutable {
+        context.paths.push_back(std::exchange(previous, path));  // all but the last are sources
+      });
 }
 
 }  // namespace

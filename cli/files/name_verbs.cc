@@ -139,11 +139,11 @@ absl::StatusOr<std::string> Move(Client& client, const std::string& from, const 
   } else if (into_directory && there.ok() && there->status.type == v1::DIRECTORY) {
     target = {there->status.inode, there->path, source.name};
   } else {
-    auto* find = &ResolveParent;
-    if (to.ends_with('/')) {  // a trailing slash on a new name is valid only for a directory
-      const absl::StatusOr<FileStatus> moved = client.Lookup(source.parent, source.name);
-      if (moved.ok() && moved->type != v1::DIRECTORY) find = &ResolveFileParent;
-    }
+    const absl::StatusOr<FileStatus> moved = client.Lookup(source.parent, source.name);
+    const bool is_directory = moved.ok() && moved->type == v1::DIRECTORY;
+    if (is_directory) APPENDFS_RETURN_IF_ERROR(CheckNewDirectory(client, to));
+    // A trailing slash on a new name is valid only for a directory.
+    auto* const find = moved.ok() && !is_directory ? &ResolveFileParent : &ResolveParent;
     APPENDFS_ASSIGN_OR_RETURN(target, find(client, to));
   }
   APPENDFS_RETURN_IF_ERROR(MayRemove(client, source));
@@ -163,6 +163,7 @@ absl::StatusOr<std::string> Move(Client& client, const std::string& from, const 
 
 absl::Status MakeDirectory(Client& client, const std::string& path,
                            const MakeDirectoryOptions& options) {
+  APPENDFS_RETURN_IF_ERROR(CheckNewDirectory(client, path));
   if (!options.parents) return MakeOne(client, path, options.mode, options);
   APPENDFS_ASSIGN_OR_RETURN(std::vector<std::string> parts, SplitComponents(path));
   if (!parts.empty() && parts.back() == ".") parts.pop_back();

@@ -10,6 +10,7 @@
 #include "cli/support/format.h"
 #include "cli/support/json.h"
 #include "cli/support/master_paths.h"
+#include "cli/support/parse.h"
 #include "cli/support/paths.h"
 #include "cli/support/run_command.h"
 #include "common/str_cat.h"
@@ -28,13 +29,12 @@ struct RetainArguments {
 };
 
 // Parses a duration into seconds. Returns 0 for "off".
-absl::StatusOr<uint64_t> ParseSeconds(const Context& context, std::string_view name,
-                                      const std::string& text) {
+absl::StatusOr<uint64_t> ParseSeconds(std::string_view name, const std::string& text) {
   if (text == "off") return 0;
-  APPENDFS_ASSIGN_OR_RETURN(const std::chrono::milliseconds time, ParseDuration(text));
+  APPENDFS_ASSIGN_OR_RETURN(const std::chrono::milliseconds time,
+                            ParseDurationWithUnit(name, text));
   if (time < std::chrono::seconds(1))
     return MakeError(v1::INVALID, "the duration must be at least 1s, or 'off'");
-  APPENDFS_RETURN_IF_ERROR(ConfirmBareSeconds(context, name, text));
   return std::chrono::duration_cast<std::chrono::seconds>(time).count();
 }
 
@@ -89,15 +89,14 @@ absl::StatusOr<ExitCode> Retain(const MasterAdminClient& master, const RetainArg
     v1::SetRetentionRequest request;
     request.set_path(path);
     if (!arguments.keep.empty()) {
-      APPENDFS_ASSIGN_OR_RETURN(const uint64_t keep,
-                                ParseSeconds(context, "the period", arguments.keep));
+      APPENDFS_ASSIGN_OR_RETURN(const uint64_t keep, ParseSeconds("the period", arguments.keep));
       if (!arguments.confirmed)
         APPENDFS_RETURN_IF_ERROR(ConfirmRetention(master, context, path, keep));
       request.set_keep_seconds(keep);
     }
     if (!arguments.seal_after.empty()) {
       APPENDFS_ASSIGN_OR_RETURN(const uint64_t seal_after,
-                                ParseSeconds(context, "--seal-after", arguments.seal_after));
+                                ParseSeconds("--seal-after", arguments.seal_after));
       request.set_seal_after_seconds(seal_after);
     }
     const absl::Status status = master.Call(std::move(request)).status();

@@ -12,11 +12,12 @@
 #include "absl/strings/str_join.h"
 #include "cli/policy/trash_access.h"
 #include "cli/policy/verbs.h"
-#include "cli/support/confirm.h"
 #include "cli/support/format.h"
 #include "cli/support/json.h"
+#include "cli/support/parse.h"
 #include "cli/support/paths.h"
 #include "cli/support/run_command.h"
+#include "client/follow/path_pattern.h"
 #include "client/meta/path.h"
 #include "common/escape.h"
 #include "common/str_cat.h"
@@ -273,6 +274,11 @@ absl::StatusOr<ExitCode> Restore(const MasterAdminClient& master, const RestoreO
 
   // With --to, a directory keeps its structure below the new path.
   const bool tree = files.size() > 1 || (!path.empty() && files[0].path() != path);
+  if (HasWildcard(to)) {
+    APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<Client> client, context.Connect());
+    APPENDFS_RETURN_IF_ERROR(
+        CheckNewDirectory(*client, tree || is_to_directory ? to : Split(to).parent));
+  }
   if (!tree && is_to_directory) to = Join(to, Split(files[0].path()).name);
   Json restored = Json::array();
   ExitCode first = ExitCode::kDone;
@@ -384,8 +390,8 @@ absl::StatusOr<ExitCode> Purge(const MasterAdminClient& master, const PurgeOptio
   v1::PurgeTrashRequest request;
   APPENDFS_ASSIGN_OR_RETURN(*request.mutable_path(), PathOrAll(options.path));
   if (!options.older_than.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(const auto older_than, ParseDuration(options.older_than));
-    APPENDFS_RETURN_IF_ERROR(ConfirmBareSeconds(context, "--older-than", options.older_than));
+    APPENDFS_ASSIGN_OR_RETURN(const auto older_than,
+                              ParseDurationWithUnit("--older-than", options.older_than));
     request.set_older_than_ms(older_than.count());
   }
   // An operator who names a path wants those files gone. A routine purge must not fail for the
@@ -425,14 +431,13 @@ absl::StatusOr<ExitCode> Purge(const MasterAdminClient& master, const PurgeOptio
 }
 
 absl::StatusOr<ExitCode> Keep(const MasterAdminClient& master, const std::string& time,
-                              const Context& context, Output& output) {
+                              Output& output) {
   std::chrono::milliseconds keep{};
   if (time != "off") {
-    APPENDFS_ASSIGN_OR_RETURN(keep, ParseDuration(time));
+    APPENDFS_ASSIGN_OR_RETURN(keep, ParseDurationWithUnit("trash keep", time));
     if (keep < std::chrono::seconds(1))
       return MakeError(v1::INVALID,
                        "the duration must be at least 1s, or 'off' to disable the trash");
-    APPENDFS_RETURN_IF_ERROR(ConfirmBareSeconds(context, "keep", time));
   }
   const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(keep);
   v1::SetTrashRequest request;
@@ -507,7 +512,7 @@ void AddTrashVerbs(CLI::App& app, Context& context) {
   CLI::App* keep =
       AddVerb(*trash, context, "keep", "Set how long removed files are kept", [&context, time] {
         return RunMutatingCommand(context, [&](const MasterAdminClient& master, Output& output) {
-          return Keep(master, *time, context, output);
+          return Keep(master, *time, output);
         });
       });
   keep->add_option("TIME", *time, "Duration such as 7d or 12h, or off to delete files immediately")

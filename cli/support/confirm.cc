@@ -5,8 +5,6 @@
 #include <iostream>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/numbers.h"
-#include "common/str_cat.h"
 
 namespace appendfs::cli {
 
@@ -25,15 +23,6 @@ absl::Status Ask(std::string_view question, std::string_view refusal) {
 absl::Status WarnAndConfirm(const Context& context, const std::string& warning) {
   context.Warn(warning);
   return IsInteractive() && !context.json ? Ask("Continue?") : absl::OkStatus();
-}
-
-absl::Status ConfirmBareSeconds(const Context& context, std::string_view name,
-                                const std::string& duration) {
-  double number = 0;
-  if (!absl::SimpleAtod(duration, &number) || number <= 0) return absl::OkStatus();
-  return WarnAndConfirm(context,
-                        StrCat(name, " ", duration, " has no unit, so it means ", duration,
-                               " seconds: write ", duration, "d for days, or ", duration, "s"));
 }
 
 }  // namespace appendfs::cli

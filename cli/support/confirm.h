@@ -17,9 +17,4 @@ absl::Status Ask(std::string_view question, std::string_view refusal = "nothing 
 // on.
 absl::Status WarnAndConfirm(const Context& context, const std::string& warning);
 
-// Confirms a duration without a unit, which counts as seconds although the user may mean days.
-// `name` is the option or setting.
-absl::Status ConfirmBareSeconds(const Context& context, std::string_view name,
-                                const std::string& duration);
-
 }  // namespace appendfs::cli

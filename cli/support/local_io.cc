@@ -27,13 +27,14 @@ timespec ToTime(uint64_t ns) {
 
 }  // namespace
 
-uint32_t Umask() {
-  static const mode_t mask = [] {
-    const mode_t old = umask(0);
-    umask(old);
-    return old;
-  }();
-  return mask;
+absl::Status MakeOutputPrivate() {
+  struct stat st {};
+  if (fstat(STDOUT_FILENO, &st) != 0 || !S_ISREG(st.st_mode) || (st.st_mode & 077) == 0 ||
+      fchmod(STDOUT_FILENO, 0600) == 0)
+    return absl::OkStatus();
+  return MakeError(v1::NOT_PERMITTED,
+                   "standard output is a file that other users can open, and its mode cannot be "
+                   "changed: write this secret to a file of your own, or to a pipe");
 }
 
 uint32_t InvokingUser() {

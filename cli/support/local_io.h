@@ -6,6 +6,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "cli/support/local_path.h"
+#include "common/os/umask.h"
 #include "common/status.h"
 
 namespace appendfs::cli {
@@ -13,14 +14,15 @@ namespace appendfs::cli {
 // Receives output bytes, for standard output, a local file or a test's string.
 using Sink = absl::FunctionRef<absl::Status(std::string_view)>;
 
-// Returns the umask of this process. Reading it requires setting it, so the value is cached.
-uint32_t Umask();
-
 // Returns the user whose directories this command trusts besides root's. Under sudo, that is the
 // invoking user.
 uint32_t InvokingUser();
 
 absl::Status WriteAll(int fd, std::string_view bytes, std::string_view thing);
+
+// Call it before writing a secret to standard output. If that is a file, which the shell has
+// created with the user's umask, this gives it the mode 0600, and fails if it cannot.
+absl::Status MakeOutputPrivate();
 
 // Returns true if the reader of standard output has gone. For commands that may write nothing for a
 // long time. Like a write, it raises SIGPIPE in that case, so it returns true only if SIGPIPE is

@@ -4,14 +4,10 @@
 
 namespace appendfs::cli {
 
-// The command takes paths in the cluster, but a user who works in a mount types local ones. These
-// functions compare both meanings of `context.paths`.
-
-// Call before the subcommand. If the working directory is in a mount, and is not the cluster's
-// root, a relative path is not what it seems. Warns of that, or returns INVALID.
-absl::Status CheckRelativePaths(const Context& context);
-
-// Call after a path was not found. Prints the cluster's path for those that lead into a mount.
-void ExplainMountedPaths(const Context& context);
+// The command takes paths in the cluster, but a user who works in a mount types local ones. Returns
+// INVALID if one of `context.paths` means another file in a mount than in the cluster, or if a
+// subcommand that changes it gets a local working directory. A path that starts with two slashes is
+// always one of the cluster. Call it before the subcommand.
+absl::Status CheckPathsAreUnambiguous(const Context& context);
 
 }  // namespace appendfs::cli

@@ -6,6 +6,7 @@
 #include "cli/support/access.h"
 #include "cli/support/format.h"
 #include "cli/support/path_walk.h"
+#include "client/follow/path_pattern.h"
 #include "client/meta/path.h"
 #include "common/str_cat.h"
 
@@ -120,6 +121,19 @@ absl::StatusOr<ParentEntry> ResolveFileParent(Client& client, std::string_view p
                                                          "'appendfs mkdir ",
                                                          PrintableName(path), "'")));
   return ResolveParent(client, path);
+}
+
+absl::Status CheckNewDirectory(Client& client, std::string_view path) {
+  if (!HasWildcard(path)) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(std::vector<std::string> parts, SplitComponents(path));
+  while (!HasWildcard(parts.back())) parts.pop_back();
+  absl::Status found = FollowWithoutSize(client, JoinParts(parts)).status();
+  if (!HasReason(found, v1::NO_ENTRY)) return found;
+  return MakeError(v1::INVALID,
+                   StrCat(PrintableName(path),
+                          ": a wildcard is not expanded here, and a directory of that name would "
+                          "hide others from searches; name each directory, or create this one "
+                          "through a mount"));
 }
 
 absl::Status WithPath(std::string_view path, const absl::Status& status) {

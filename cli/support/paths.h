@@ -52,6 +52,11 @@ absl::StatusOr<ParentEntry> FindEntry(Client& client, std::string_view path);
 // that does not exist.
 absl::StatusOr<ParentEntry> ResolveFileParent(Client& client, std::string_view path);
 
+// Returns INVALID if creating the directory `path`, with its parents, would create one with a
+// wildcard in its name. A name that exists is never a pattern, so that directory would hide all
+// others from the searches that use the pattern.
+absl::Status CheckNewDirectory(Client& client, std::string_view path);
+
 // Returns `status` with the path prefixed to its message, unless the message already contains it.
 absl::Status WithPath(std::string_view path, const absl::Status& status);
 

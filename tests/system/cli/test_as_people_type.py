@@ -61,13 +61,15 @@ def test_a_name_in_brackets_is_no_other_name(here, cli, tmp_path):
     for name in ("q", "[q]", "a", "b", "[a,b]"):
         (here.m / name).write_text(f"{name}\n")
     assert cli("cat", f"{here.name}/a", f"{here.name}/[a,b]").stdout == "a\n[a,b]\n"
-    cli("mkdir", "[q]", "[a,b]")  # at the root, where nothing stands before the bracket
-    (here.cluster.m / "q").mkdir()
+    for name in ("q", "[q]", "[a,b]"):  # at the root, where nothing stands before the bracket
+        (here.cluster.m / name).mkdir()
+    cli("mkdir", "-p", "[q]/below")
     cli("rm", "-r", "[q]", "[a,b]")
     assert (here.cluster.m / "q").is_dir()
     assert not (here.cluster.m / "[q]").exists() and not (here.cluster.m / "[a,b]").exists()
-    (tmp_path / "page").write_text("bytes\n")
-    cli("put", "-r", tmp_path, "[id]")
+    (tmp_path / "[id]").mkdir()
+    (tmp_path / "[id]" / "page").write_text("bytes\n")
+    cli("put", "-r", tmp_path / "[id]", "/")
     assert (here.cluster.m / "[id]" / "page").read_text() == "bytes\n"
     refused = cli("ls", "[]", check=False)
     assert refused.returncode != 0 and refused.stderr.startswith("appendfs: []: no such file")
