@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "cli/policy/hidden_limits.h"
 #include "cli/policy/rule_limits.h"
 #include "cli/policy/verbs.h"
 #include "cli/policy/visible_rules.h"
@@ -82,6 +81,8 @@ Json ExpiryRulesToJson(const v1::ListExpiryResponse& rules) {
     json.update({{"after_seconds", rule.after_seconds()},
                  {"above_bytes", rule.above_bytes()},
                  {"each_bytes", rule.each_bytes()},
+                 {"inherits_after", !rule.age_from().empty()},
+                 {"inherits_above", !rule.size_from().empty()},
                  {"at_limit", Json::array()},
                  {"at_limit_count", rule.at_limit_count()},
                  {"state", ExpiryStateName(rule.state())},
@@ -99,12 +100,25 @@ std::string DescribeSizeLimit(const v1::ExpiryInfo& rule) {
   return rule.above_bytes() == 0 ? "-" : HumanBytes(rule.above_bytes());
 }
 
+std::string DescribeInherited(const v1::ExpiryInfo& rule) {
+  std::string text;
+  if (!rule.age_from().empty())
+    text += StrCat(PrintableName(rule.path()), " has the age limit of ",
+                   PrintableName(rule.age_from()), "\n");
+  if (!rule.size_from().empty())
+    text += StrCat(PrintableName(rule.path()), " counts towards the size limit of ",
+                   PrintableName(rule.size_from()), "\n");
+  return text;
+}
+
 std::string DescribeAtLimit(const v1::ExpiryInfo& rule) {
   std::string text;
   const int printed = std::min(rule.at_limit_size(), kMaxPrintedFiles);
+  const std::string limit = rule.each_bytes() == 0
+                                ? StrCat("share of ", BytesWithUnit(rule.above_bytes()))
+                                : StrCat("limit of ", BytesWithUnit(rule.each_bytes()));
   for (int i = 0; i < printed; ++i)
-    text += StrCat(PrintableName(rule.at_limit(i)), " is at its limit of ",
-                   BytesWithUnit(rule.each_bytes()), "\n");
+    text += StrCat(PrintableName(rule.at_limit(i)), " is at its ", limit, "\n");
   if (const uint64_t more = rule.at_limit_count() - static_cast<uint64_t>(printed); more > 0)
     text += StrCat(Counted(more, "other directory of", "other directories of"), " ",
                    PrintableName(rule.path()), " at the limit\n");
@@ -141,7 +155,7 @@ void PrintExpiryRules(const v1::ListExpiryResponse& rules, Output& output) {
                counted ? HumanBytes(rule.bytes()) : "-",
                std::string(exempt ? "never" : ExpiryStateName(rule.state())),
                PrintableName(rule.path())});
-    problems += DescribeAtLimit(rule);
+    problems += DescribeInherited(rule) + DescribeAtLimit(rule);
     if (!rule.problem().empty()) problems += StrCat(rule.problem(), "\n");
   }
   output.out << (rules.directories().empty() ? "no expiry rule applies\n" : table.Render())
@@ -215,19 +229,6 @@ absl::StatusOr<std::vector<std::string>> DirectoriesToChange(const MasterAdminCl
   return paths;
 }
 
-// Returns the options that would keep the limits of `inherited` that the command does not mention.
-std::vector<std::string> HiddenExpiryOptions(const v1::ExpiryInfo& inherited,
-                                             const ExpireArguments& arguments) {
-  std::vector<std::string> options;
-  if (arguments.after.empty() && arguments.above.empty()) return options;
-  if (arguments.after.empty() && inherited.after_seconds() != 0)
-    options.push_back(StrCat("--after ", DurationToString(inherited.after_seconds() * 1000)));
-  const uint64_t bytes = std::max(inherited.above_bytes(), inherited.each_bytes());
-  if (arguments.above.empty() && bytes != 0)
-    options.push_back(StrCat("--above ", SizeArgument(bytes)));
-  return options;
-}
-
 absl::StatusOr<ExitCode> Expire(const MasterAdminClient& master, const ExpireArguments& arguments,
                                 const Context& context, Output& output) {
   APPENDFS_ASSIGN_OR_RETURN(v1::SetExpiryRequest request, ToExpiryRequest(arguments));
@@ -243,13 +244,7 @@ absl::StatusOr<ExitCode> Expire(const MasterAdminClient& master, const ExpireArg
     for (const std::string& directory : directories) {
       request.set_path(directory);
       request.set_confirmed(arguments.confirmed);
-      const auto inherited = FindInheritedRule<v1::ListExpiryRequest>(master, directory);
       absl::StatusOr<v1::SetExpiryResponse> due = with_long_timeout.Call(request);
-      if (due.ok() && inherited)
-        WarnOfHiddenLimits(context, "expire", directory, inherited->path(),
-                           HiddenExpiryOptions(*inherited, arguments),
-                           {{"--after", arguments.after},
-                            {arguments.each ? "--each --above" : "--above", arguments.above}});
       if (due.ok() && !due->applied() && !arguments.dry_run && !output.json && IsInteractive()) {
         PrintDueFiles(*due, output);
         APPENDFS_RETURN_IF_ERROR(
@@ -310,7 +305,7 @@ void AddExpireVerb(CLI::App& app, Context& context) {
   CLI::Option* const above = verb->add_option(
       "--above", arguments->above,
       "Delete the oldest files, without the trash, while the directory is larger than this, "
-      "such as 500G, or off");
+      "such as 500G, or off. Among hosts, those that have most lose theirs");
   verb->add_flag("--each", arguments->each,
                  "Apply --above to each directory directly below DIR, such as that of each host")
       ->needs(above);

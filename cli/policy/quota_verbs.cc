@@ -39,7 +39,7 @@ void WarnOfLoweredExpiry(const MasterAdminClient& master, const std::string& pat
   if (!rules.ok()) return;  // the quota has been set, so the command must not fail
   for (const v1::ExpiryInfo& rule : rules->directories())
     if (const uint64_t limit = SizeLimitUnderQuota(rule.above_bytes(), quota);
-        rule.path() == path && limit != rule.above_bytes())
+        rule.path() == path && rule.size_from().empty() && limit != rule.above_bytes())
       context.Warn(StrCat(PrintableName(path), ": expiry now removes the oldest files above ",
                           BytesWithUnit(limit), ", so that appends do not reach the quota"));
 }
@@ -116,7 +116,7 @@ void WarnOfQuotasBelowExpiry(const MasterAdminClient& master, const std::string&
   for (const v1::QuotaInfo& quota : quotas->quotas()) {
     uint64_t kept = 0;
     for (const v1::ExpiryInfo& rule : rules->directories()) {
-      if (!IsAtOrBelow(rule.path(), quota.path())) continue;
+      if (!IsAtOrBelow(rule.path(), quota.path()) || !rule.size_from().empty()) continue;
       const uint64_t limit = rule.path() == quota.path()
                                  ? SizeLimitUnderQuota(rule.above_bytes(), quota.max_bytes())
                                  : rule.above_bytes();
@@ -127,7 +127,8 @@ void WarnOfQuotasBelowExpiry(const MasterAdminClient& master, const std::string&
       return std::ranges::find(all, path, &v1::ExpiryInfo::path);
     };
     if (const auto above = of(Split(quota.path()).parent);
-        above != all.end() && of(quota.path()) == all.end())
+        above != all.end() &&
+        (of(quota.path()) == all.end() || !of(quota.path())->size_from().empty()))
       kept += std::min(above->each_bytes(), UINT64_MAX - kept);
     if (quota.max_bytes() != 0 && kept >= quota.max_bytes())
       context.Warn(StrCat(

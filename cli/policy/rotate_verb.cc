@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "absl/strings/str_join.h"
-#include "cli/policy/hidden_limits.h"
 #include "cli/policy/rule_limits.h"
 #include "cli/policy/verbs.h"
 #include "cli/policy/visible_rules.h"
@@ -167,22 +166,6 @@ absl::StatusOr<std::vector<std::string>> RulesToChange(const MasterAdminClient& 
   return paths;
 }
 
-// Returns the options that would keep the parts of `inherited` that the command does not mention.
-std::vector<std::string> HiddenRotationOptions(const v1::RotationInfo& inherited,
-                                               const RotateArguments& arguments) {
-  std::vector<std::string> options;
-  if (arguments.every.empty() && arguments.above.empty()) return options;
-  if (arguments.every.empty() && inherited.every_seconds() != 0)
-    options.push_back(StrCat("--every ", DurationToString(inherited.every_seconds() * 1000)));
-  if (arguments.above.empty() && inherited.above_bytes() != 0)
-    options.push_back(StrCat("--above ", SizeArgument(inherited.above_bytes())));
-  const bool has_default_match = inherited.match_size() == 1 && inherited.match(0) == "*.log";
-  if (arguments.match.empty() && !has_default_match)
-    for (const std::string& pattern : inherited.match())
-      options.push_back(StrCat("--match ", ShellArgument(pattern)));
-  return options;
-}
-
 absl::StatusOr<ExitCode> RotateNow(const MasterAdminClient& master, const std::string& path,
                                    bool confirmed, Output& output) {
   if (path.empty())
@@ -224,7 +207,6 @@ absl::StatusOr<ExitCode> Rotate(const MasterAdminClient& master, const RotateArg
     APPENDFS_ASSIGN_OR_RETURN(const auto directories, RulesToChange(master, arguments, path));
     for (const std::string& directory : directories) {
       request.set_path(directory);
-      const auto inherited = FindInheritedRule<v1::ListRotationRequest>(master, directory);
       const absl::StatusOr<v1::SetRotationResponse> change =
           arguments.dry_run ? master.WithTimeoutOfAtLeast(kRotationScanTimeout).Call(request)
                             : master.Call(request);
@@ -233,12 +215,6 @@ absl::StatusOr<ExitCode> Rotate(const MasterAdminClient& master, const RotateArg
                                                    ": rules are set on directories; use --match "
                                                    "for some of their files, or --now for one"));
       if (!change.ok()) return WithPath(directory, change.status());
-      std::vector<std::pair<std::string, std::string>> given = {{"--every", arguments.every},
-                                                                {"--above", arguments.above}};
-      for (const std::string& pattern : arguments.match) given.emplace_back("--match", pattern);
-      if (inherited)
-        WarnOfHiddenLimits(context, "rotate", directory, inherited->path(),
-                           HiddenRotationOptions(*inherited, arguments), given);
       needs_confirmation |= !change->applied() && !arguments.dry_run;
       Json& json = changes.emplace_back(Json{
           {"applied", change->applied()}, {"older_clients", NamesToJson(change->older_clients())}});

@@ -37,8 +37,8 @@ absl::Status ApplyExpiry(const cli::MasterAdminClient& admin, const std::string&
   if (after_seconds == 0 && above_bytes == 0) return absl::OkStatus();
   v1::SetExpiryRequest request;
   request.set_path(path);
-  request.set_after_seconds(after_seconds);
-  request.set_above_bytes(above_bytes);
+  if (after_seconds != 0) request.set_after_seconds(after_seconds);
+  if (above_bytes != 0) request.set_above_bytes(above_bytes);
   APPENDFS_ASSIGN_OR_RETURN(const v1::SetExpiryResponse response, admin.Call(request));
   if (response.applied()) return absl::OkStatus();
   return absl::FailedPreconditionError(

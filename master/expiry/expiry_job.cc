@@ -191,29 +191,12 @@ absl::StatusOr<JobStep> ExpiryJob::Step() {
   return step;
 }
 
-ExpiryScan::Options ExpiryJob::ScanOptions(uint64_t time_ns) {
+ExpiryScan::Options ExpiryJob::ScanOptions(uint64_t time_ns) const {
   const OpenInodes& open = environment_.open_inodes;
-  std::erase_if(open_since_,
-                [&open](const auto& file) { return !open.IsOpenToAppend(file.first); });
   return {.time_ns = time_ns,
           .is_open = [&open](InodeId inode) { return open.IsOpen(inode); },
           .is_open_to_append = [&open](InodeId log) { return open.IsOpenToAppend(log); },
-          .is_kept_open = [this](InodeId log) { return IsKeptOpen(log); },
-          .must_wait = [this](InodeId log) { return MustWait(log); },
           .max_candidates = environment_.max_candidates};
-}
-
-bool ExpiryJob::IsKeptOpen(InodeId inode) const {
-  const auto found = open_since_.find(inode);
-  return found != open_since_.end() &&
-         source_.clock.Monotonic() - found->second >= kWaitForReaders &&
-         environment_.open_inodes.IsOpenToAppend(inode);
-}
-
-bool ExpiryJob::MustWait(InodeId inode) {
-  if (!environment_.open_inodes.IsOpenToAppend(inode)) return false;
-  open_since_.try_emplace(inode, source_.clock.Monotonic());
-  return true;
 }
 
 }  // namespace appendfs

@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <vector>
 
@@ -35,10 +34,6 @@ class ExpiryJob final : public RuleScheduler {
     size_t max_candidates = ExpiryScan::Options().max_candidates;
   };
 
-  // A client reports within seconds that it has a file open only for reading. Until then, the file
-  // counts as open for appending, and a size limit waits for it.
-  static constexpr Duration kWaitForReaders = std::chrono::seconds(15);
-
   ExpiryJob(Source source, Environment environment);
   absl::StatusOr<JobStep> Step() override;
 
@@ -46,14 +41,9 @@ class ExpiryJob final : public RuleScheduler {
   class Task;
   uint64_t RuleId(const v1::QuotaRecord& policy) const override { return policy.expiry().id(); }
   std::unique_ptr<RuleTask> MakeTask(const v1::QuotaRecord& policy) override;
-  ExpiryScan::Options ScanOptions(uint64_t time_ns);
-  // These two are as in ExpiryScan::Options.
-  bool IsKeptOpen(InodeId inode) const;
-  bool MustWait(InodeId inode);
+  ExpiryScan::Options ScanOptions(uint64_t time_ns) const;
 
   const Environment environment_;
-  // The files that were due by size but open for appending, and since when.
-  std::map<InodeId, Duration> open_since_;
 };
 
 }  // namespace appendfs

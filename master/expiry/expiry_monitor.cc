@@ -26,6 +26,27 @@ std::string DescribeTotal(const ExpiryPlan::Total& total) {
   return StrCat(Counted(total.files, "file"), " (", BytesToString(total.bytes), ")");
 }
 
+// Shows the limits that the rule inherits like its own.
+absl::Status FillInheritedLimits(const KeyValueReader& tables, const DirectoryExpiry& rule,
+                                 v1::ExpiryInfo& info) {
+  for (const ExpiryLimit limit : {ExpiryLimit::kAge, ExpiryLimit::kSize}) {
+    if (!InheritsLimit(rule.rule, limit)) continue;
+    APPENDFS_ASSIGN_OR_RETURN(const auto found, FindLimit(tables, rule.directory, limit));
+    if (!found) continue;
+    APPENDFS_ASSIGN_OR_RETURN(std::string path, PathOfDirectory(tables, found->rule.directory));
+    if (path.empty()) path = "/";
+    if (limit == ExpiryLimit::kAge) {
+      info.set_after_seconds(found->rule.rule.after_seconds());
+      info.set_age_from(path);
+    } else {
+      info.set_above_bytes(found->rule.rule.above_bytes());
+      info.set_each_bytes(found->rule.rule.each_bytes());
+      info.set_size_from(path);
+    }
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 void ExpiryMonitor::OnRemoved(const ExpiryCandidate& file) {
@@ -80,6 +101,7 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryMonitor::Describe(const KeyValueReader& tab
   info.set_after_seconds(rule.rule.after_seconds());
   info.set_above_bytes(rule.rule.above_bytes());
   info.set_each_bytes(rule.rule.each_bytes());
+  APPENDFS_RETURN_IF_ERROR(FillInheritedLimits(tables, rule, info));
   const auto set_problem = [&info](v1::ExpiryInfo::State state, const std::string& text) {
     info.set_state(state);
     info.set_problem(StrCat("expiry of ", EscapeControls(info.path()), text));
@@ -97,16 +119,17 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryMonitor::Describe(const KeyValueReader& tab
     set_problem(v1::ExpiryInfo::BLOCKED,
                 StrCat(" cannot read the metadata: ", FromAbsl(report.failure.message())));
   } else if (report.is_blocked) {
-    const ExpiryPlan::FullDirectory* const part = report.full.empty() ? nullptr : &report.full[0];
-    set_problem(v1::ExpiryInfo::BLOCKED,
-                StrCat(" cannot meet its limit of ",
-                       BytesToString(std::max(rule.rule.above_bytes(), rule.rule.each_bytes())),
-                       part ? StrCat(" in ", EscapeControls(PathOfDirectory(tables, part->inode)
-                                                                .value_or("a removed directory")))
-                            : "",
-                       ": ", DescribeTotal(part ? part->open : report.open), " in use, ",
-                       DescribeTotal(part ? part->retained : report.retained),
-                       " retained; rotate the open logs (appendfs rotate), or raise the limit"));
+    const ExpiryPlan::FullDirectory* const part =
+        rule.rule.each_bytes() == 0 ? nullptr : &report.full.front();
+    set_problem(
+        v1::ExpiryInfo::BLOCKED,
+        StrCat(" cannot meet its limit of ", BytesToString(OwnLimit(rule.rule, ExpiryLimit::kSize)),
+               part ? StrCat(" in ", EscapeControls(PathOfDirectory(tables, part->inode)
+                                                        .value_or("a removed directory")))
+                    : "",
+               ": ", DescribeTotal(part ? part->open : report.open), " in use, ",
+               DescribeTotal(part ? part->retained : report.retained),
+               " retained; rotate the open logs (appendfs rotate), or raise the limit"));
   } else if (report.not_rotated.files > 0) {
     set_problem(v1::ExpiryInfo::BLOCKED,
                 StrCat(" cannot rotate ", DescribeTotal(report.not_rotated),

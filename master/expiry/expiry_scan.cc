@@ -39,23 +39,41 @@ ExpiryScan::ExpiryScan(std::shared_ptr<const KeyValueReader> tables, DirectoryEx
       rule_(std::move(rule)),
       options_(std::move(options)),
       rotated_(*tables_),
-      walk_(*tables_, HasLimits(rule_.rule) ? rule_.directory : InodeId(),
-            std::bind_front(&RotatedByAge::AddDirectory, &rotated_),
+      walk_(*tables_, IsExemption(rule_.rule) ? InodeId() : rule_.directory,
+            std::bind_front(&ExpiryScan::AddIndexedDirectory, this),
             std::bind_front(&ExpiryScan::VisitDirectory, this)) {}
 
-absl::StatusOr<uint64_t> ExpiryScan::SizeLimit() const {
-  return options_.is_part ? rule_.rule.above_bytes() : EffectiveSizeLimit(*tables_, rule_);
+absl::Status ExpiryScan::AddIndexedDirectory(const v1::InodeRecord& directory) {
+  if (rule_.rule.above_bytes() != 0 && !must_visit_all_) {
+    APPENDFS_ASSIGN_OR_RETURN(const Retention retention,
+                              RetentionFrom(*tables_, QuotaBelow(directory)));
+    must_visit_all_ = retention.keep_seconds != 0;
+  }
+  return rotated_.AddDirectory(directory);
 }
 
 absl::StatusOr<bool> ExpiryScan::VisitDirectory(const v1::InodeRecord& directory) {
   ++visited_;
   APPENDFS_RETURN_IF_ERROR(AddIfEmptied(directory));
-  const InodeId inode(directory.attributes().inode());
-  APPENDFS_ASSIGN_OR_RETURN(const auto own_rule, OwnExpiryRule(*tables_, directory));
-  if (own_rule && inode != options_.lifted) return true;
-  if (rule_.rule.each_bytes() == 0) return false;
-  parts_.push_back(inode);
-  return true;
+  const v1::ExpiryRule& rule = rule_.rule;
+  const bool limits_size = OwnLimit(rule, ExpiryLimit::kSize) != 0;
+  ExpiryPart below{.directory = InodeId(directory.attributes().inode()),
+                   .has_age = !ageless_.contains(InodeId(directory.attributes().parent())) &&
+                              IsAgeExceeded(directory.arrived_ns(), rule, options_.time_ns),
+                   .has_size = limits_size};
+  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(*tables_, directory));
+  if (policy.has_expiry() && below.directory != options_.lifted) {
+    below.has_age &= InheritsLimit(policy.expiry(), ExpiryLimit::kAge);
+    below.has_size &= InheritsLimit(policy.expiry(), ExpiryLimit::kSize);
+    if (!below.has_age && !below.has_size) return true;
+  }
+  if (limits_size && (!below.has_size || rule.each_bytes() != 0 ||
+                      (options_.separates_hosts && policy.host_directory()))) {
+    parts_.push_back(below);
+    return true;
+  }
+  if (!below.has_age && rule.after_seconds() != 0) ageless_.insert(below.directory);
+  return false;
 }
 
 absl::Status ExpiryScan::AddIfEmptied(const v1::InodeRecord& directory) {
@@ -90,8 +108,8 @@ absl::StatusOr<bool> ExpiryScan::StepThroughRotated() {
     if (rotated_.empty()) return true;
     const uint64_t order_ns = rotated_.next_order_ns();
     const bool may_be_old = IsAgeExceeded(order_ns, rule_.rule, options_.time_ns);
-    if (order_ns != 0 && !may_be_old && !has_linked_rotated_file_ && !needs_candidates) {
-      APPENDFS_ASSIGN_OR_RETURN(needs_candidates, NeedsCandidatesFrom(order_ns));
+    if (order_ns != 0 && !may_be_old && !must_visit_all_ && !needs_candidates) {
+      needs_candidates = NeedsCandidatesFrom(order_ns);
       if (!needs_candidates) return true;
     }
     APPENDFS_RETURN_IF_ERROR(rotated_.VisitNext(std::bind_front(&ExpiryScan::VisitFile, this)));
@@ -99,10 +117,10 @@ absl::StatusOr<bool> ExpiryScan::StepThroughRotated() {
   return false;
 }
 
-absl::StatusOr<bool> ExpiryScan::NeedsCandidatesFrom(uint64_t order_ns) const {
-  APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, SizeLimit());
+bool ExpiryScan::NeedsCandidatesFrom(uint64_t order_ns) const {
+  const uint64_t limit = rule_.rule.above_bytes();
   if (limit == 0 || (!has_all_oldest_ && oldest_.front().order_ns < order_ns)) return false;
-  uint64_t bytes = plan_.left.bytes + rotated_.bytes();
+  uint64_t bytes = plan_.counted_bytes + rotated_.bytes();
   for (const ExpiryCandidate& file : oldest_)
     if (file.order_ns < order_ns && file.is_first_link) bytes -= file.bytes;
   return bytes > limit;
@@ -116,30 +134,28 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
   APPENDFS_ASSIGN_OR_RETURN(const bool is_retained,
                             IsRetainedEntry(*tables_, directory, name, file));
   const bool is_first_link = file.attributes().nlink() <= 1 || linked_.insert(inode).second;
-  has_linked_rotated_file_ |= file.attributes().rotated() && file.attributes().nlink() > 1;
+  must_visit_all_ |= file.attributes().rotated() && file.attributes().nlink() > 1;
   // A service can keep a rotated file open for years, and its appends go to the current file.
   const InodeId log = file.attributes().rotated() ? InodeId() : LogIdOf(file.attributes());
-  const bool is_open =
-      log && (options_.is_open(inode) ||
-              (log != inode && options_.is_open_to_append && options_.is_open_to_append(log)));
+  const bool is_written = log && options_.is_open_to_append && options_.is_open_to_append(log);
+  const bool is_open = is_written || (log && options_.is_open(inode));
   // Its age is unknown until `put` has dated it, so no other file may go to make room for it.
   if (is_open && IsPartialUpload(file, name)) return absl::OkStatus();
+  const InodeId parent(directory.attributes().inode());
+  const bool is_due_by_age =
+      !tail && !ageless_.contains(parent) && IsDueByAge(file, rule_.rule, options_.time_ns);
   // The treatment costs more reads than the rest, and matters only for a file that may be due.
-  const bool may_be_due = rule_.rule.above_bytes() != 0
-                              ? !tail || options_.tail_lengths != nullptr
-                              : !tail && IsDueByAge(file, rule_.rule, options_.time_ns);
+  const bool may_be_due =
+      rule_.rule.above_bytes() != 0 ? !tail || options_.tail_lengths != nullptr : is_due_by_age;
   APPENDFS_ASSIGN_OR_RETURN(
       const ExpiryTreatment treatment,
       may_be_due ? ChooseExpiryTreatment(*tables_, directory, name, file, options_.time_ns)
                  : ExpiryTreatment{ExpiryTreatment::Kind::kRemove});
   // The treatment of a growing file is not settled, because its size is unknown.
   const bool is_spared = !tail && treatment.kind == ExpiryTreatment::Kind::kKeep;
-  const bool is_kept_open = is_open && options_.is_kept_open(log);
-  const bool is_old =
-      !tail && !is_retained && !is_spared && IsDueByAge(file, rule_.rule, options_.time_ns);
-  ExpiryCandidate entry{.parent = InodeId(directory.attributes().inode()),
+  const bool is_old = is_due_by_age && !is_retained && !is_spared;
+  ExpiryCandidate entry{.parent = parent,
                         .inode = inode,
-                        .log = log,
                         .name = name,
                         .bytes = BytesCharged(file),
                         .order_ns = LastWrittenNs(file),
@@ -152,25 +168,28 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
     plan_.more_by_age |= !KeepOldest(plan_.due, std::move(entry));
     return absl::OkStatus();
   }
+  const bool is_removable = !is_retained && !is_written && !is_spared;
+  const bool is_dated_copy = file.attributes().mtime_set_ns() >= file.first_chunk_ns() &&
+                             entry.order_ns < file.first_chunk_ns();
+  // A rotated file whose last chunk is just being sealed keeps its place in the order, and so does
+  // an old copy whose last chunk is still open.
+  entry.awaits_rest = tail && is_dated_copy && !options_.tail_lengths;
+  const bool is_candidate = is_removable && (!tail || !log || entry.awaits_rest);
   if (is_first_link) {
     AddFile(plan_.left, entry.bytes);
     if (is_old) ++plan_.open_and_due;
-    if (is_spared && entry.bytes != 0 && !is_open && !is_retained &&
-        IsDueByAge(file, rule_.rule, options_.time_ns))
+    if (is_spared && entry.bytes != 0 && !is_open && !is_retained && is_due_by_age)
       AddFile(plan_.not_rotated, entry.bytes);
-    if (is_retained || is_kept_open || tail || (is_spared && entry.bytes != 0))
-      AddFile(is_retained ? plan_.retained : plan_.open, entry.bytes);
+    if (is_retained) {
+      AddFile(plan_.retained, entry.bytes);
+    } else if (!is_candidate && (!is_spared || entry.bytes != 0)) {
+      AddFile(plan_.open, entry.bytes);
+      plan_.open_log_bytes += std::min(entry.bytes, MaxOpenFileBytes(rule_.rule));
+    }
   }
   if (rule_.rule.above_bytes() == 0) return absl::OkStatus();
-  const bool is_removable = !is_retained && !is_kept_open && !is_spared;
-  const bool is_dated_copy = file.attributes().mtime_set_ns() >= file.first_chunk_ns() &&
-                             entry.order_ns < file.first_chunk_ns();
-  // No younger file may go in place of a rotated file whose last chunk is just being sealed, or of
-  // an old copy whose last chunk is still open.
-  entry.awaits_rest = tail && is_dated_copy && !options_.tail_lengths;
-  if ((!tail || file.attributes().rotated() || entry.awaits_rest) && is_removable &&
-      entry.bytes != 0) {
-    has_all_oldest_ &= KeepOldest(oldest_, std::move(entry));
+  if (is_candidate && entry.bytes != 0) {
+    AddCandidateBySize(std::move(entry));
   } else if (tail && options_.tail_lengths && is_first_link && growing_.size() < kMaxGrowingFiles) {
     if (!is_dated_copy) entry.order_ns = UINT64_MAX;
     growing_.push_back({std::move(entry), *std::move(tail), is_removable});
@@ -178,8 +197,13 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
   return absl::OkStatus();
 }
 
+void ExpiryScan::AddCandidateBySize(ExpiryCandidate file) {
+  if (file.is_first_link) plan_.counted_bytes += file.bytes;
+  has_all_oldest_ &= KeepOldest(oldest_, std::move(file));
+}
+
 absl::StatusOr<bool> ExpiryScan::WaitsForUpload(const ExpiryCandidate& file) {
-  if (!options_.must_wait) return false;
+  if (options_.is_preview) return false;
   APPENDFS_ASSIGN_OR_RETURN(const bool awaits, AwaitsUpload(*tables_, file.parent, file.inode));
   if (awaits) AddFile(plan_.not_uploaded, file.bytes);
   return awaits;
@@ -205,8 +229,7 @@ void ExpiryScan::AddGrowingFiles() {
     const uint64_t bytes = std::max(file.bytes, tails[i].base_offset() + lengths[i]);
     plan_.left.bytes += bytes - file.bytes;
     file.bytes = bytes;
-    if (growing_[i].is_removable && bytes != 0)
-      has_all_oldest_ &= KeepOldest(oldest_, std::move(file));
+    if (growing_[i].is_removable && bytes != 0) AddCandidateBySize(std::move(file));
   }
   growing_.clear();
 }
@@ -214,38 +237,41 @@ void ExpiryScan::AddGrowingFiles() {
 absl::StatusOr<ExpiryPlan> ExpiryScan::Finish() {
   plan_.left.files += rotated_.files();
   plan_.left.bytes += rotated_.bytes();
+  plan_.counted_bytes += rotated_.bytes();
   AddGrowingFiles();
+  const uint64_t limit = rule_.rule.above_bytes();
+  plan_.is_blocked = limit != 0 && plan_.open.bytes + plan_.retained.bytes > limit;
   std::ranges::sort_heap(plan_.due, IsOlder);
   std::ranges::sort_heap(oldest_, IsOlder);
+  // A file that is larger than the limit goes in any case, so no older file must go before it.
+  std::ranges::stable_partition(oldest_, [limit](const auto& file) { return file.bytes > limit; });
+  uint64_t bytes = plan_.counted_bytes;
   if (PLANTED(kExpireCountsTrash))
-    plan_.left.bytes = PoliciesFor(*tables_, rule_.directory)->front().used_bytes();
-  APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, SizeLimit());
+    bytes = PoliciesFor(*tables_, rule_.directory)->front().used_bytes();
   InodeId previous;
   std::optional<uint64_t> deferred_bytes;  // of the youngest file that only a later scan can remove
   for (ExpiryCandidate& file : oldest_) {
     if (file.inode != previous) {
-      if (plan_.left.bytes <= limit) break;
+      if (bytes <= limit) break;
       const bool is_deferred = file.rotation_rule_id != 0 || file.awaits_rest;
       // That scan must still find the older file due, or it would outlive this one.
-      if (!is_deferred && deferred_bytes && options_.must_wait &&
-          plan_.left.bytes + *deferred_bytes <= limit + file.bytes)
+      if (!is_deferred && deferred_bytes && !options_.is_preview &&
+          bytes + *deferred_bytes <= limit + file.bytes)
         return std::move(plan_);
       if (is_deferred) deferred_bytes = file.bytes;
       AddFile(plan_.by_size, file.bytes);
-      --plan_.left.files;
-      plan_.left.bytes -= file.bytes;
+      // A file was not counted if the first of its names cannot be removed by size.
+      bytes -= std::min(bytes, file.bytes);
+      plan_.left.files -= std::min<uint64_t>(plan_.left.files, 1);
+      plan_.left.bytes -= std::min(plan_.left.bytes, file.bytes);
     }
     previous = file.inode;
     APPENDFS_ASSIGN_OR_RETURN(const bool waits, WaitsForUpload(file));
-    if (waits || file.awaits_rest ||
-        (options_.must_wait && file.log && options_.must_wait(file.log)))
-      continue;
+    if (waits || file.awaits_rest) continue;
     file.by_size = true;
     plan_.due.push_back(std::move(file));
   }
-  const bool is_above = limit != 0 && plan_.left.bytes > limit;
-  plan_.more_by_size = is_above && !has_all_oldest_;
-  plan_.is_blocked = is_above && has_all_oldest_ && plan_.left.bytes > rule_.rule.above_bytes();
+  plan_.more_by_size = limit != 0 && bytes > limit && !has_all_oldest_;
   return std::move(plan_);
 }
 

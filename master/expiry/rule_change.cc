@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "common/protocol.h"
 #include "master/expiry/rule_scan.h"
@@ -21,8 +22,13 @@ absl::StatusOr<v1::ExpiryRule> ChangedRule(const std::optional<v1::ExpiryRule>& 
                                            const v1::SetExpiryRequest& request) {
   v1::ExpiryRule rule;
   if (request.exempt()) return rule;
+  rule.set_inherits_age(true);
+  rule.set_inherits_size(true);
   if (before) rule = *before;
-  if (request.has_after_seconds()) rule.set_after_seconds(request.after_seconds());
+  if (request.has_after_seconds()) {
+    rule.set_after_seconds(request.after_seconds());
+    rule.clear_inherits_age();
+  }
   // A forgotten option must not apply the limit of one host to all of them together.
   if (request.above_bytes() != 0 && rule.each_bytes() != 0)
     return MakeError(v1::INVALID,
@@ -31,19 +37,31 @@ absl::StatusOr<v1::ExpiryRule> ChangedRule(const std::optional<v1::ExpiryRule>& 
   if (request.has_above_bytes() || request.has_each_bytes()) {
     rule.set_above_bytes(request.has_each_bytes() ? 0 : request.above_bytes());
     rule.set_each_bytes(request.each_bytes());
+    rule.clear_inherits_size();
   }
   if (rule.after_seconds() > kMaxAfterSeconds)
     return MakeError(v1::INVALID, "the age limit cannot be more than a hundred years");
-  if (!HasLimits(rule))
-    return MakeError(v1::INVALID,
-                     "the rule would have no limit: give --after or --above, remove the rule with "
-                     "--lift, or exempt the directory with --never");
   return rule;
 }
 
-absl::StatusOr<v1::SetExpiryResponse> DescribePlan(const KeyValueReader& tables,
-                                                   const ExpiryPlan& plan) {
-  v1::SetExpiryResponse response;
+// Returns the rules above the directory whose limits reach it if it has the rule `own`.
+absl::StatusOr<std::vector<DirectoryExpiry>> InheritedRules(const KeyValueReader& tables,
+                                                            const v1::InodeRecord& directory,
+                                                            const v1::SetExpiryOp& own) {
+  std::vector<DirectoryExpiry> rules;
+  const InodeId above(directory.attributes().parent());
+  for (const ExpiryLimit limit : {ExpiryLimit::kAge, ExpiryLimit::kSize}) {
+    if (InodeId(own.inode()) == kRootInode || (own.has_rule() && !InheritsLimit(own.rule(), limit)))
+      continue;
+    APPENDFS_ASSIGN_OR_RETURN(auto found, FindLimit(tables, above, limit));
+    if (found && (rules.empty() || rules.front().directory != found->rule.directory))
+      rules.push_back(std::move(found->rule));
+  }
+  return rules;
+}
+
+absl::Status AddPlan(const KeyValueReader& tables, const ExpiryPlan& plan,
+                     v1::SetExpiryResponse& response) {
   for (const ExpiryCandidate& due : plan.due) {
     if (response.files_size() == kMaxListedFiles) break;
     APPENDFS_ASSIGN_OR_RETURN(const std::string directory, PathOfDirectory(tables, due.parent));
@@ -53,23 +71,13 @@ absl::StatusOr<v1::SetExpiryResponse> DescribePlan(const KeyValueReader& tables,
     file.set_appended_ns(due.order_ns == UINT64_MAX ? 0 : due.order_ns);
     file.set_by_size(due.by_size);
   }
-  response.set_files_by_age(plan.by_age.files);
-  response.set_bytes_by_age(plan.by_age.bytes);
-  response.set_files_by_size(plan.by_size.files);
-  response.set_bytes_by_size(plan.by_size.bytes);
-  response.set_more_by_size(plan.more_by_size);
-  response.set_open_files(plan.open_and_due);
-  APPENDFS_ASSIGN_OR_RETURN(const uint64_t trash_keep, TrashKeepSeconds(tables));
-  response.set_trash_keep_seconds(trash_keep);
-  return response;
-}
-
-absl::StatusOr<ExpiryPlan> RunWholeScan(RuleScan& scan, const std::function<bool()>& is_cancelled) {
-  for (bool is_complete = false; !is_complete;) {
-    if (is_cancelled()) return MakeError(v1::INTERRUPTED, "the caller cancelled the request");
-    APPENDFS_ASSIGN_OR_RETURN(is_complete, scan.Step());
-  }
-  return scan.Finish();
+  response.set_files_by_age(response.files_by_age() + plan.by_age.files);
+  response.set_bytes_by_age(response.bytes_by_age() + plan.by_age.bytes);
+  response.set_files_by_size(response.files_by_size() + plan.by_size.files);
+  response.set_bytes_by_size(response.bytes_by_size() + plan.by_size.bytes);
+  response.set_more_by_size(response.more_by_size() || plan.more_by_size);
+  response.set_open_files(response.open_files() + plan.open_and_due);
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -84,31 +92,37 @@ absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
   APPENDFS_ASSIGN_OR_RETURN(const bool in_use, MayHaveExpiryRules(*tables));
   ExpiryRuleChange change;
   change.op.set_inode(inode.value());
-  std::optional<DirectoryExpiry> effective;
   if (request.lift()) {
     if (!before) return MakeError(v1::NO_ENTRY, "the directory has no expiry rule of its own");
-    // The files come under the next rule above, which may be stricter.
     options.lifted = inode;
-    if (inode != kRootInode) {
-      APPENDFS_ASSIGN_OR_RETURN(
-          effective, NearestExpiryRule(*tables, InodeId(directory.attributes().parent())));
-    }
   } else {
     APPENDFS_ASSIGN_OR_RETURN(*change.op.mutable_rule(), ChangedRule(before, request));
+  }
+  // Without its rule, the directory comes under those above, which may be stricter.
+  APPENDFS_ASSIGN_OR_RETURN(std::vector<DirectoryExpiry> rules,
+                            InheritedRules(*tables, directory, change.op));
+  if (!request.lift()) {
+    if (!request.exempt() && !HasLimits(change.op.rule()) && rules.empty())
+      return MakeError(v1::INVALID,
+                       "the rule would have no limit: give --after or --above, remove the rule "
+                       "with --lift, or exempt the directory with --never");
     if (!in_use && !request.dry_run())
       APPENDFS_RETURN_IF_ERROR(CheckAllSupport(masters, kProtocolWithExpiry, "expiry"));
     if (request.each_bytes() != 0 && !request.dry_run())
       APPENDFS_RETURN_IF_ERROR(CheckAllSupport(masters, kProtocolWithHostRules, "--each"));
-    effective = DirectoryExpiry{inode, change.op.rule()};
+    rules = {{inode, change.op.rule()}};
   }
-  RuleScan scan(tables, effective.value_or(DirectoryExpiry()), std::move(options));
-  APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan, RunWholeScan(scan, is_cancelled));
-  APPENDFS_ASSIGN_OR_RETURN(change.response, DescribePlan(*tables, plan));
+  options.is_preview = true;
+  for (const DirectoryExpiry& rule : rules) {
+    APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan,
+                              RuleScan(tables, rule, options).Run(is_cancelled));
+    APPENDFS_RETURN_IF_ERROR(AddPlan(*tables, plan, change.response));
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, EffectiveSizeLimit(*tables, rule));
+    if (limit != rule.rule.above_bytes()) change.response.set_lowered_above_bytes(limit);
+  }
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t trash_keep, TrashKeepSeconds(*tables));
+  change.response.set_trash_keep_seconds(trash_keep);
   change.response.set_each_bytes(change.op.rule().each_bytes());
-  if (effective) {
-    APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, EffectiveSizeLimit(*tables, *effective));
-    if (limit != effective->rule.above_bytes()) change.response.set_lowered_above_bytes(limit);
-  }
   const bool removes = !change.response.files().empty() || change.response.open_files() != 0;
   change.response.set_applied(!request.dry_run() && (request.confirmed() || !removes));
   return change;
@@ -125,8 +139,9 @@ absl::Status CheckQuotaRemovesNothing(const std::shared_ptr<const KeyValueReader
   const uint64_t limit = SizeLimitUnderQuota(rule->above_bytes(), max_bytes);
   if (limit >= before) return absl::OkStatus();
   rule->set_above_bytes(limit);
+  options.is_preview = true;
   RuleScan scan(tables, {inode, *rule}, std::move(options));
-  APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan, RunWholeScan(scan, is_cancelled));
+  APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan, scan.Run(is_cancelled));
   return CheckFitsLoweredLimit(plan.left.bytes + plan.by_size.bytes, limit);
 }
 

@@ -19,71 +19,128 @@ void AddTotal(ExpiryPlan::Total& sum, const ExpiryPlan::Total& part) {
 
 }  // namespace
 
+uint64_t FairShare(std::vector<uint64_t> sizes, uint64_t limit) {
+  std::ranges::sort(sizes);
+  uint64_t unused = limit;
+  for (size_t i = 0; i < sizes.size(); ++i) {
+    const uint64_t share = unused / (sizes.size() - i);
+    if (sizes[i] > share) return share;
+    unused -= sizes[i];
+  }
+  return UINT64_MAX;
+}
+
 RuleScan::RuleScan(std::shared_ptr<const KeyValueReader> tables, DirectoryExpiry rule,
                    ExpiryScan::Options options)
     : tables_(std::move(tables)),
       rule_(std::move(rule)),
       options_(std::move(options)),
-      scan_(std::in_place, tables_, rule_, options_) {}
+      parts_{{rule_.directory}} {}
 
 absl::StatusOr<bool> RuleScan::Step() {
-  for (uint64_t visited = 0; scan_ && visited < kVisitedPerStep;) {
+  if (!std::exchange(has_begun_, true)) {
+    APPENDFS_ASSIGN_OR_RETURN(quota_, OwnByteQuota(*tables_, rule_.directory));
+    tree_limit_ =
+        std::max(rule_.rule.each_bytes(), SizeLimitUnderQuota(rule_.rule.above_bytes(), quota_));
+  }
+  for (uint64_t visited = 0; visited < kVisitedPerStep;) {
+    if (!scan_) BeginPart();
     APPENDFS_ASSIGN_OR_RETURN(const bool is_complete, scan_->Step());
     if (!is_complete) return false;
     visited += scan_->visited();
     APPENDFS_ASSIGN_OR_RETURN(ExpiryPlan plan, scan_->Finish());
-    if (part_) {
-      AddPart(std::move(plan));
-    } else {
-      plan_ = std::move(plan);
-      parts_ = scan_->parts();
-    }
+    AddPart(std::move(plan));
+    std::ranges::copy(scan_->parts(), std::back_inserter(parts_));
     scan_.reset();
-    if (!parts_.empty()) BeginPart();
+    if (!parts_.empty()) continue;
+    if (std::exchange(is_second_round_, true)) return true;
+    const uint64_t share = EndFirstRound();
+    if (share >= tree_limit_) return true;
+    tree_limit_ = std::max<uint64_t>(share, 1);  // 0 would mean no limit
+    plan_ = {};
+    parts_ = {{rule_.directory}};
   }
-  return !scan_;
+  return false;
 }
 
 void RuleScan::BeginPart() {
   part_ = parts_.back();
   parts_.pop_back();
-  DirectoryExpiry rule{part_, rule_.rule};
-  rule.rule.set_above_bytes(rule.rule.each_bytes());
-  rule.rule.clear_each_bytes();
+  DirectoryExpiry rule{part_.directory, rule_.rule};
   ExpiryScan::Options options = options_;
-  options.is_part = true;
-  // A part can fill its heaps for age and for size, and must leave room for the other parts.
-  const size_t unused = options.max_candidates - std::min(options.max_candidates, plan_.due.size());
-  options.max_candidates = std::max(unused / 4, kMinCandidatesOfPart);
+  options.separates_hosts = rule_.rule.each_bytes() == 0;
+  options.is_part = part_.directory != rule_.directory;
+  if (options.is_part) {
+    rule.rule.clear_each_bytes();
+    // A part can fill its heaps for age and for size, and must leave room for the other parts.
+    const size_t unused =
+        options.max_candidates - std::min(options.max_candidates, plan_.due.size());
+    options.max_candidates = std::max(unused / 4, kMinCandidatesOfPart);
+  }
+  if (!part_.has_age) rule.rule.clear_after_seconds();
+  rule.rule.set_above_bytes(part_.has_size && rule.rule.each_bytes() == 0 ? tree_limit_ : 0);
   scan_.emplace(tables_, std::move(rule), std::move(options));
 }
 
 void RuleScan::AddPart(ExpiryPlan part) {
-  const uint64_t limit = rule_.rule.each_bytes(), bytes = part.left.bytes + part.by_size.bytes;
-  if (bytes >= limit - limit / 10)
-    plan_.full.push_back({part_, bytes, part.open, part.retained, part.is_blocked});
-  most_left_ = std::max(most_left_, part.left.bytes);
   std::ranges::move(part.due, std::back_inserter(plan_.due));
   std::ranges::move(part.emptied, std::back_inserter(plan_.emptied));
-  for (const auto total :
-       {&ExpiryPlan::by_age, &ExpiryPlan::by_size, &ExpiryPlan::left, &ExpiryPlan::open,
-        &ExpiryPlan::retained, &ExpiryPlan::not_uploaded, &ExpiryPlan::not_rotated})
+  for (const auto total : {&ExpiryPlan::by_age, &ExpiryPlan::by_size, &ExpiryPlan::not_uploaded,
+                           &ExpiryPlan::not_rotated})
     AddTotal(plan_.*total, part.*total);
   plan_.open_and_due += part.open_and_due;
   plan_.more_by_age |= part.more_by_age;
   plan_.more_by_size |= part.more_by_size;
-  plan_.is_blocked |= part.is_blocked;
+  if (!part_.has_size) return;  // a nearer rule accounts for its files
+  for (const auto total : {&ExpiryPlan::left, &ExpiryPlan::open, &ExpiryPlan::retained})
+    AddTotal(plan_.*total, part.*total);
+  plan_.open_log_bytes += part.open_log_bytes;
+  if (is_second_round_) return;
+  full_.push_back({part_.directory, part.counted_bytes, part.open, part.retained,
+                   part.is_blocked && rule_.rule.each_bytes() != 0});
+  if (part_.directory != rule_.directory) most_left_ = std::max(most_left_, part.left.bytes);
+}
+
+uint64_t RuleScan::EndFirstRound() {
+  uint64_t share = tree_limit_, near = tree_limit_ - tree_limit_ / 10;
+  if (rule_.rule.above_bytes() != 0) {
+    std::vector<uint64_t> sizes;
+    sizes.reserve(full_.size());
+    for (const ExpiryPlan::FullDirectory& tree : full_) sizes.push_back(tree.bytes);
+    const uint64_t total =
+        SizeLimitUnderQuota(rule_.rule.above_bytes(), quota_, plan_.open_log_bytes);
+    share = FairShare(sizes, total);
+    near = FairShare(std::move(sizes), total - total / 10);
+  }
+  std::erase_if(full_, [&](const ExpiryPlan::FullDirectory& tree) {
+    return tree.inode == rule_.directory || (tree.bytes < near && !tree.is_blocked);
+  });
+  return share;
 }
 
 ExpiryPlan RuleScan::Finish() {
-  if (rule_.rule.each_bytes() == 0) most_left_ = plan_.left.bytes;
   std::ranges::stable_sort(plan_.due, {}, [](const ExpiryCandidate& file) {
     return std::tie(file.by_size, file.order_ns, file.inode);
   });
+  plan_.full = std::move(full_);
   std::ranges::sort(plan_.full, std::greater<>(), [](const ExpiryPlan::FullDirectory& directory) {
     return std::tie(directory.is_blocked, directory.bytes);
   });
+  if (const uint64_t total = rule_.rule.above_bytes(); total != 0) {
+    most_left_ = plan_.left.bytes;
+    plan_.is_blocked = plan_.open.bytes + plan_.retained.bytes > total;
+  } else {
+    plan_.is_blocked = !plan_.full.empty() && plan_.full.front().is_blocked;
+  }
   return std::move(plan_);
+}
+
+absl::StatusOr<ExpiryPlan> RuleScan::Run(const std::function<bool()>& is_cancelled) {
+  for (bool is_complete = false; !is_complete;) {
+    if (is_cancelled()) return MakeError(v1::INTERRUPTED, "the caller cancelled the request");
+    APPENDFS_ASSIGN_OR_RETURN(is_complete, Step());
+  }
+  return Finish();
 }
 
 }  // namespace appendfs

@@ -47,7 +47,9 @@ class ExpiryService final : public v1::Expiry::CallbackService {
     if (!op.has_rule()) return "lifted";
     const uint64_t seconds = op.rule().after_seconds(), each = op.rule().each_bytes();
     const uint64_t bytes = each != 0 ? each : op.rule().above_bytes();
-    if (seconds == 0 && bytes == 0) return "set to never";
+    if (IsExemption(op.rule())) return "set to never";
+    if (!HasLimits(op.rule()))
+      return op.rule().inherits_age() ? "set to above off" : "set to after off";
     return StrCat("set to", seconds == 0 ? "" : StrCat(" after ", DurationToString(seconds * 1000)),
                   bytes == 0 ? "" : StrCat(" above ", BytesToString(bytes)),
                   each == 0 ? "" : " each");
@@ -67,7 +69,6 @@ class ExpiryService final : public v1::Expiry::CallbackService {
              .is_open = [&open](InodeId inode) { return open.IsComplete() && open.IsOpen(inode); },
              .is_open_to_append =
                  [&open](InodeId log) { return open.IsComplete() && open.IsOpenToAppend(log); },
-             .is_kept_open = [&open](InodeId inode) { return open.IsOpenToAppend(inode); },
              .tail_lengths =
                  [this](const auto& tails) { return QueryTailLengths(context_.chunks, tails); }},
             [&call] { return call.IsCancelled(); }));

@@ -69,13 +69,11 @@ class QuotaService final : public v1::Quotas::CallbackService {
     APPENDFS_ASSIGN_OR_RETURN(InodeId inode, ResolvePath(*context_.log.Snapshot(), request.path()));
     if (request.max_bytes() != 0) {
       // Only the total size matters, and that includes open files.
-      const auto never = [](InodeId) { return false; };
-      ExpiryScan::Options options{.time_ns = context_.clock.WallNanos(),
-                                  .is_open = never,
-                                  .is_kept_open = never,
-                                  .tail_lengths = [this](const auto& tails) {
-                                    return QueryTailLengths(context_.chunks, tails);
-                                  }};
+      ExpiryScan::Options options{
+          .time_ns = context_.clock.WallNanos(),
+          .is_open = [](InodeId) { return false; },
+          .tail_lengths =
+              [this](const auto& tails) { return QueryTailLengths(context_.chunks, tails); }};
       APPENDFS_RETURN_IF_ERROR(CheckQuotaRemovesNothing(context_.log.Snapshot(), inode,
                                                         request.max_bytes(), std::move(options),
                                                         [&call] { return call.IsCancelled(); }));

@@ -1,5 +1,4 @@
 #include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -33,11 +32,9 @@ constexpr uint64_t kMaxPeriodSeconds = 10ull * 366 * 24 * 3600;
 constexpr int kMaxPatterns = 32;
 constexpr int kMaxListedLogs = 1000;
 
-absl::StatusOr<v1::RotationRule> ChangedRotationRule(const std::optional<v1::RotationRule>& before,
+absl::StatusOr<v1::RotationRule> ChangedRotationRule(v1::RotationRule rule,
                                                      const v1::SetRotationRequest& request) {
-  v1::RotationRule rule;
-  if (request.exempt()) return rule;
-  if (before) rule = *before;
+  if (request.exempt()) return v1::RotationRule();
   if (request.has_every_seconds()) rule.set_every_seconds(request.every_seconds());
   if (request.has_above_bytes()) rule.set_above_bytes(request.above_bytes());
   if (!request.match().empty()) *rule.mutable_match() = request.match();
@@ -136,7 +133,11 @@ class RotationService final : public v1::Rotation::CallbackService {
       if (!before) return MakeError(v1::NO_ENTRY, "the directory has no rotation rule of its own");
       return op;
     }
-    APPENDFS_ASSIGN_OR_RETURN(*op.mutable_rule(), ChangedRotationRule(before, request));
+    // A directory's first rule keeps what the command does not mention.
+    APPENDFS_ASSIGN_OR_RETURN(const auto applied, NearestRotationRule(*tables, inode));
+    APPENDFS_ASSIGN_OR_RETURN(
+        *op.mutable_rule(),
+        ChangedRotationRule(applied ? applied->rule : v1::RotationRule(), request));
     APPENDFS_RETURN_IF_ERROR(CheckSupported(*tables));
     return op;
   }

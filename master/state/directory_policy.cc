@@ -5,6 +5,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "common/str_cat.h"
 #include "master/state/last_restore.h"
 #include "master/state/paths.h"
 #include "master/state/quotas.h"
@@ -108,6 +109,17 @@ absl::Status ChangePolicy(KeyValueTransaction& tables, InodeId directory,
   return absl::OkStatus();
 }
 
+absl::StatusOr<v1::QuotaRecord> OwnPolicyOf(const KeyValueReader& tables,
+                                            const v1::InodeRecord& directory) {
+  if (directory.own_quota() == 0) return v1::QuotaRecord();
+  APPENDFS_ASSIGN_OR_RETURN(
+      std::optional<v1::QuotaRecord> policy,
+      GetRecord<v1::QuotaRecord>(tables, Table::kQuotas, layout::QuotaKey(directory.own_quota())));
+  if (policy) return *std::move(policy);
+  return MakeError(v1::INPUT_OUTPUT,
+                   StrCat("the metadata tables are damaged: no quota ", directory.own_quota()));
+}
+
 absl::StatusOr<std::vector<v1::QuotaRecord>> PoliciesFor(const KeyValueReader& tables,
                                                          InodeId inode) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetInodeOrTrashed(tables, inode));
@@ -146,11 +158,8 @@ absl::StatusOr<std::vector<DirectoryRule<Rule>>> AllRules(const KeyValueReader& 
 template <class Rule>
 absl::StatusOr<std::optional<Rule>> OwnRule(const KeyValueReader& tables,
                                             const v1::InodeRecord& directory) {
-  if (directory.own_quota() == 0) return std::nullopt;
-  APPENDFS_ASSIGN_OR_RETURN(
-      const std::optional<v1::QuotaRecord> policy,
-      GetRecord<v1::QuotaRecord>(tables, Table::kQuotas, layout::QuotaKey(directory.own_quota())));
-  const Rule* rule = policy ? RuleIn<Rule>(*policy) : nullptr;
+  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, directory));
+  const Rule* rule = RuleIn<Rule>(policy);
   return rule ? std::optional(*rule) : std::nullopt;
 }
 

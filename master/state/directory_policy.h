@@ -26,6 +26,10 @@ namespace appendfs {
 absl::Status ChangePolicy(KeyValueTransaction& tables, InodeId directory,
                           absl::FunctionRef<void(v1::QuotaRecord&)> change);
 
+// Returns the policy of the directory itself, which is empty if it has none.
+absl::StatusOr<v1::QuotaRecord> OwnPolicyOf(const KeyValueReader& tables,
+                                            const v1::InodeRecord& directory);
+
 // Returns the policies that apply to an inode, nearest first. For a directory, that includes its
 // own. Also works for orphans and for files in the trash.
 absl::StatusOr<std::vector<v1::QuotaRecord>> PoliciesFor(const KeyValueReader& tables,
@@ -36,8 +40,8 @@ absl::Status ForEachPolicy(
     const KeyValueReader& tables,
     absl::FunctionRef<void(uint64_t quota, const v1::QuotaRecord& rules)> visit);
 
-// Of the rules of one kind, only the nearest applies to a file. `Rule` is v1::ExpiryRule,
-// v1::RotationRule or v1::ArchiveRule.
+// Of the rules of one kind, the nearest applies to a file, apart from the limits that an expiry
+// rule inherits (expiry_rules.h). `Rule` is v1::ExpiryRule, v1::RotationRule or v1::ArchiveRule.
 template <class Rule>
 struct DirectoryRule {
   InodeId directory;
@@ -54,7 +58,7 @@ template <class Rule>
 absl::StatusOr<std::optional<DirectoryRule<Rule>>> NearestRule(const KeyValueReader& tables,
                                                                InodeId directory);
 
-// A rule without limits exempts its tree from the rules above it.
+// Returns true if the rule has a limit of its own.
 inline bool HasLimits(const v1::ExpiryRule& rule) {
   return rule.after_seconds() != 0 || rule.above_bytes() != 0 || rule.each_bytes() != 0;
 }

@@ -14,6 +14,19 @@
 #include "master/tables/records.h"
 
 namespace appendfs {
+namespace {
+
+// Returns the latest of `now_ns` and the clocks of the expiry rules over `quota`. A rule's clock
+// never runs backwards. Without it, a file that is stamped while all wall clocks are in the past
+// would be due as soon as they are corrected.
+absl::StatusOr<uint64_t> LatestExpiryTime(const KeyValueReader& tables, uint64_t quota,
+                                          uint64_t now_ns) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> policies, QuotasFrom(tables, quota));
+  for (const Quota& policy : policies) now_ns = std::max(now_ns, policy.record.expiry().time_ns());
+  return now_ns;
+}
+
+}  // namespace
 
 absl::StatusOr<bool> MayHaveExpiryRules(const KeyValueReader& tables) {
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> marker,
@@ -21,15 +34,38 @@ absl::StatusOr<bool> MayHaveExpiryRules(const KeyValueReader& tables) {
   return marker.has_value();
 }
 
+absl::StatusOr<std::optional<AppliedLimit>> FindLimit(const KeyValueReader& tables,
+                                                      InodeId directory, ExpiryLimit limit) {
+  InodeId child, host;
+  uint64_t arrived_ns = 0;
+  // Follows the parents, because the quota records lag behind when a directory is moved.
+  while (true) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
+    APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, record));
+    if (const v1::ExpiryRule& rule = policy.expiry();
+        policy.has_expiry() && !InheritsLimit(rule, limit)) {
+      const bool is_for_each = limit == ExpiryLimit::kSize && rule.each_bytes() != 0;
+      const InodeId tree = is_for_each ? child : host ? host : directory;
+      if (OwnLimit(rule, limit) == 0 || !tree) return std::nullopt;
+      return std::optional(AppliedLimit{{directory, rule}, tree, arrived_ns});
+    }
+    if (directory == kRootInode) return std::nullopt;
+    if (!host && policy.host_directory()) host = directory;
+    arrived_ns = std::max(arrived_ns, record.arrived_ns());
+    child = std::exchange(directory, InodeId(record.attributes().parent()));
+  }
+}
+
+absl::StatusOr<uint64_t> OwnByteQuota(const KeyValueReader& tables, InodeId directory) {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, record));
+  return policy.max_bytes();
+}
+
 absl::StatusOr<uint64_t> EffectiveSizeLimit(const KeyValueReader& tables,
                                             const DirectoryExpiry& rule) {
-  const uint64_t above = rule.rule.above_bytes();
-  if (above == 0) return above;
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> quotas, QuotasOf(tables, rule.directory));
-  if (quotas.empty()) return above;
-  const v1::QuotaRecord& nearest = quotas.front().record;
-  if (nearest.removed() || InodeId(nearest.directory()) != rule.directory) return above;
-  return SizeLimitUnderQuota(above, nearest.max_bytes());
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t quota, OwnByteQuota(tables, rule.directory));
+  return SizeLimitUnderQuota(rule.rule.above_bytes(), quota);
 }
 
 absl::Status CheckFitsLoweredLimit(uint64_t bytes, uint64_t limit) {
@@ -44,7 +80,6 @@ absl::Status CheckFitsLoweredLimit(uint64_t bytes, uint64_t limit) {
 absl::Status RecordGrowthTime(const KeyValueReader& tables, uint64_t tail_bytes, uint64_t now_ns,
                               v1::InodeRecord& file) {
   if (tail_bytes == file.tail_bytes()) return absl::OkStatus();
-  file.set_grew_ns(std::max(file.grew_ns(), now_ns));
   // If clocks that were ahead have stamped a utimens, no append would count as later, and a log
   // that is in use would keep its old mtime.
   if (v1::Attributes& times = *file.mutable_attributes();
@@ -53,12 +88,15 @@ absl::Status RecordGrowthTime(const KeyValueReader& tables, uint64_t tail_bytes,
     times.clear_mtime_set_ns();
     file.clear_appended_ns();
   }
-  if (file.quota() == 0) return absl::OkStatus();
-  // A rule's clock never runs backwards. Without it, a file that is written while all wall clocks
-  // are in the past would be due as soon as they are corrected.
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> policies, QuotasFrom(tables, file.quota()));
-  for (const Quota& policy : policies)
-    file.set_grew_ns(std::max(file.grew_ns(), policy.record.expiry().time_ns()));
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t time_ns, LatestExpiryTime(tables, file.quota(), now_ns));
+  file.set_grew_ns(std::max(file.grew_ns(), time_ns));
+  return absl::OkStatus();
+}
+
+absl::Status RecordArrival(const KeyValueReader& tables, uint64_t quota, uint64_t now_ns,
+                           v1::InodeRecord& inode) {
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t time_ns, LatestExpiryTime(tables, quota, now_ns));
+  inode.set_arrived_ns(time_ns);
   return absl::OkStatus();
 }
 
@@ -66,7 +104,7 @@ bool IsDueByAge(const v1::InodeRecord& file, const v1::ExpiryRule& rule, uint64_
   // An age that a user or a single clock has given the file must not be enough to delete it.
   const uint64_t arrived_ns =
       BytesCharged(file) == 0 ? file.attributes().ctime_ns()
-                              : std::max({LastAppendNs(file), file.grew_ns(), file.restored_ns()});
+                              : std::max({LastAppendNs(file), file.grew_ns(), file.arrived_ns()});
   return IsAgeExceeded(std::max(LastWrittenNs(file), arrived_ns), rule, time_ns);
 }
 

@@ -5,7 +5,6 @@
 
 #include "master/state/directory_policy.h"
 #include "master/state/paths.h"
-#include "master/state/quotas.h"
 #include "master/state/reads.h"
 #include "master/tables/records.h"
 
@@ -17,14 +16,6 @@ constexpr uint32_t kMaxEmptyDirectories = 10'000;
 
 bool IsOfRetiredHost(const v1::QuotaRecord& policy) {
   return policy.host_directory() && !policy.exported();
-}
-
-absl::StatusOr<v1::QuotaRecord> OwnPolicyOf(const KeyValueReader& tables,
-                                            const v1::InodeRecord& directory) {
-  if (directory.own_quota() == 0) return v1::QuotaRecord();
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> all,
-                            QuotasFrom(tables, directory.own_quota()));
-  return all.front().record;
 }
 
 }  // namespace

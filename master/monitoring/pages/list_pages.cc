@@ -42,6 +42,7 @@ Html RulePeriod(uint64_t seconds) {
 }
 Html RuleSize(uint64_t bytes) { return HtmlOf(bytes == 0 ? "no limit" : Bytes(bytes)); }
 Html ExpirySize(const v1::ExpiryInfo& rule) {
+  if (!rule.size_from().empty()) return HtmlOf(StrCat("that of ", rule.size_from()));
   if (rule.each_bytes() == 0) return RuleSize(rule.above_bytes());
   return HtmlOf(StrCat(
       Bytes(rule.each_bytes()), " each",

@@ -24,7 +24,7 @@ std::string ListRules(const v1::QuotaRecord& rules) {
   if (rules.has_archive())
     names.emplace_back(rules.archive().exempt() ? "archive exemption" : "archive rule");
   if (rules.has_expiry())
-    names.emplace_back(HasLimits(rules.expiry()) ? "expiry rule" : "expiry exemption");
+    names.emplace_back(IsExemption(rules.expiry()) ? "expiry exemption" : "expiry rule");
   if (rules.has_rotation())
     names.emplace_back(HasLimits(rules.rotation()) ? "rotation rule" : "rotation exemption");
   if (!rules.only_rules()) names.emplace_back("quota");

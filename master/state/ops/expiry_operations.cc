@@ -35,12 +35,16 @@ absl::StatusOr<std::optional<v1::InodeRecord>> FindStillDue(Operation& operation
   if (!dentry || dentry->inode() != entry.inode() || dentry->type() != v1::REGULAR)
     return std::nullopt;
   if (IsOpen(operation, inode) && !PLANTED(kExpireOpen)) return std::nullopt;
-  APPENDFS_ASSIGN_OR_RETURN(const auto nearest, NearestExpiryRule(tables, parent));
-  if (!nearest || nearest->directory != InodeId(request.directory())) return std::nullopt;
+  APPENDFS_ASSIGN_OR_RETURN(
+      const auto limit,
+      FindLimit(tables, parent, entry.by_size() ? ExpiryLimit::kSize : ExpiryLimit::kAge));
+  if (!limit || limit->rule.directory != InodeId(request.directory())) return std::nullopt;
 
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord file, GetInode(tables, inode));
   APPENDFS_ASSIGN_OR_RETURN(const auto tail, GrowingTail(tables, file));
-  const bool is_due = entry.by_size() || IsDueByAge(file, rule, request.time_ns());
+  const bool is_due =
+      entry.by_size() || (IsDueByAge(file, rule, request.time_ns()) &&
+                          IsAgeExceeded(limit->arrived_ns, rule, request.time_ns()));
   if ((tail || BytesCharged(file) != entry.bytes() || !is_due) && !PLANTED(kExpireGrown))
     return std::nullopt;
 

@@ -1,6 +1,7 @@
 // The operations that create inodes, and add and remove their links.
 
 #include "master/state/directory_policy.h"
+#include "master/state/expiry_rules.h"
 #include "master/state/export_table.h"
 #include "master/state/names.h"
 #include "master/state/ops/directories.h"
@@ -164,6 +165,9 @@ absl::Status ApplyLink(const v1::LinkRequest& request, Operation& operation) {
     return MakeError(v1::ENTRY_EXISTS,
                      StrCat("'", request.name(), "' in inode ", parent, ": file exists"));
 
+  if (record.unnamed() || record.directory() != parent.value())
+    APPENDFS_RETURN_IF_ERROR(
+        RecordArrival(tables, QuotaBelow(directory), operation.now_ns(), record));
   if (record.unnamed()) {
     // A rule that was set during the upload has not found the file.
     APPENDFS_RETURN_IF_ERROR(ChargeByName(tables, record, QuotaBelow(directory)));

@@ -1,6 +1,7 @@
 // The rename operation: rename(2), including RENAME_NOREPLACE and RENAME_EXCHANGE.
 
 #include "master/state/directory_policy.h"
+#include "master/state/expiry_rules.h"
 #include "master/state/export_table.h"
 #include "master/state/names.h"
 #include "master/state/ops/directories.h"
@@ -45,6 +46,10 @@ absl::Status UpdateMoved(Operation& operation, InodeId inode, const RenameSide& 
   v1::Attributes& attributes = *record.mutable_attributes();
   attributes.set_ctime_ns(operation.now_ns());
   record.clear_unfinished_name();
+  if (const v1::RenameRequest& request = operation.op.rename();
+      request.parent() != request.new_parent())
+    APPENDFS_RETURN_IF_ERROR(
+        RecordArrival(operation.tables, side.quota, operation.now_ns(), record));
   if (attributes.type() == v1::DIRECTORY) {
     attributes.set_parent(side.parent.value());
     record.set_name(side.name);

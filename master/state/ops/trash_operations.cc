@@ -6,6 +6,7 @@
 #include "common/escape.h"
 #include "common/utf8.h"
 #include "master/state/directory_policy.h"
+#include "master/state/expiry_rules.h"
 #include "master/state/names.h"
 #include "master/state/ops/directories.h"
 #include "master/state/ops/directory_rules.h"
@@ -184,7 +185,7 @@ absl::Status ApplyRestoreTrash(const v1::RestoreTrashOp& request, Operation& ope
     APPENDFS_RETURN_IF_ERROR(MoveToQuota(tables, record, quota));
   }
   record.clear_trash_until_ns();
-  record.set_restored_ns(operation.now_ns());  // otherwise expiry would remove the file again
+  APPENDFS_RETURN_IF_ERROR(RecordArrival(tables, record.quota(), operation.now_ns(), record));
   record.set_directory(destination.at().value());
   record.clear_removal();
   record.clear_unfinished_name();  // a restored partial upload counts as a normal file

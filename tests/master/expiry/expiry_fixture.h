@@ -60,6 +60,16 @@ class ExpiryFixture : public testing::Test {
   uint64_t Make(uint64_t parent, const std::string& name, v1::FileType type = v1::REGULAR) {
     return Apply(ns_.MakeOp(parent, name, type)).make_node().entry().attributes().inode();
   }
+  uint64_t MakeHost(uint64_t parent, const std::string& name) {
+    const uint64_t directory = Make(parent, name, v1::DIRECTORY);
+    ns_.Change([directory](KeyValueTransaction& tables) {
+      EXPECT_TRUE(ChangePolicy(tables, InodeId(directory), [](v1::QuotaRecord& policy) {
+                    policy.set_exported(true);
+                    policy.set_host_directory(true);
+                  }).ok());
+    });
+    return directory;
+  }
   uint64_t StartAppend(uint64_t file) {
     return ns_.Allocate(file, GetInode(ns_.tables(), InodeId(file))->tail_handle());
   }

@@ -17,7 +17,7 @@ class ExpiryModelTest : public ExpiryFixture, public testing::WithParamInterface
   static constexpr uint64_t kAfterSeconds = 400, kAboveBytes = 3000;
   struct File {
     uint64_t directory = 0, bytes = 0, growing_chunk = 0;
-    Duration appended{};
+    Duration appended{}, moved{};
     bool is_open = false;
   };
   using Files = std::map<uint64_t, File>;  // by inode, which is also the file's name
@@ -33,9 +33,11 @@ class ExpiryModelTest : public ExpiryFixture, public testing::WithParamInterface
   bool IsUnderRule(const File& file) const {
     return file.directory != exempt_ && file.directory != other_;
   }
-  uint64_t BytesUnderRule(const Files& files) const {
+  uint64_t RemovableBytes(const Files& files) const {
     uint64_t bytes = 0;
-    for (const auto& [inode, file] : files) bytes += IsUnderRule(file) ? file.bytes : 0;
+    for (const auto& [inode, file] : files)
+      if (IsUnderRule(file) && file.directory != audit_ && !file.is_open && file.growing_chunk == 0)
+        bytes += file.bytes;
     return bytes;
   }
 
@@ -56,9 +58,10 @@ class ExpiryModelTest : public ExpiryFixture, public testing::WithParamInterface
       EXPECT_EQ(file.growing_chunk, 0u);
       EXPECT_EQ(file.appended, scanned_.at(entry.inode()).appended) << "grown since the scan";
       if (entry.by_size()) {
-        EXPECT_GT(BytesUnderRule(scanned_), kAboveBytes);
+        EXPECT_GT(RemovableBytes(scanned_), kAboveBytes);
       } else {
-        EXPECT_GE(clock_.now - file.appended, std::chrono::seconds(kAfterSeconds * 8 / 10));
+        EXPECT_GE(clock_.now - std::max(file.appended, file.moved),
+                  std::chrono::seconds(kAfterSeconds * 8 / 10));
       }
       scanned_.erase(entry.inode());
       files_.erase(entry.inode());
@@ -112,7 +115,8 @@ class ExpiryModelTest : public ExpiryFixture, public testing::WithParamInterface
         open_->Close(kClient, InodeId(inode));
       }
     } else if (choice == 3) {
-      if (!Apply(ns_.RenameOp(file.directory, name, to, name)).has_error()) file.directory = to;
+      if (Apply(ns_.RenameOp(file.directory, name, to, name)).has_error()) return;
+      if (std::exchange(file.directory, to) != to) file.moved = clock_.now;
     } else if (!file.is_open && !Apply(ns_.UnlinkOp(file.directory, name)).has_error()) {
       files_.erase(at);
     }
@@ -162,9 +166,9 @@ TEST_P(ExpiryModelTest, RemovesOnlyWhatIsDue_AndAllOfItInTheEnd) {
 
   clock_.error = {};
   ReportOpenFiles();
-  // Each open file may be waited for, one after the other.
-  for (size_t waits = files_.size() + 1; waits > 0; --waits) RunAfter(ExpiryJob::kWaitForReaders);
-  EXPECT_TRUE(BytesUnderRule(files_) <= kAboveBytes || report_.is_blocked);
+  // The first run may only finish a pass whose snapshot is outdated.
+  for (int run = 0; run < 2; ++run) RunAfter(std::chrono::minutes(1));
+  EXPECT_LE(RemovableBytes(files_), kAboveBytes);
   RunAfter(std::chrono::hours(48));
   for (const auto& [inode, file] : files_) {
     EXPECT_EQ(ns_.Find(file.directory, StrCat(inode)), inode);
@@ -247,12 +251,108 @@ TEST_P(HostLimitModelTest, EachHostLosesOnlyItsOwnExcess) {
   EXPECT_TRUE(report_.is_blocked);
 }
 
+// Hosts share one total. They flood, keep logs open, and have rules for an age of their own.
+class SharedLimitModelTest : public ExpiryFixture, public testing::WithParamInterface<int> {
+ protected:
+  static constexpr uint64_t kTotalBytes = 12'000;
+  struct Host {
+    uint64_t directory = 0, service = 0;
+    std::map<uint64_t, uint64_t> closed, open;  // the sizes, by inode and so by age
+    uint64_t bytes() const {
+      uint64_t sum = 0;
+      for (const auto& [inode, size] : closed) sum += size;
+      return sum;
+    }
+  };
+
+  SharedLimitModelTest() : random_(static_cast<unsigned>(GetParam())) {
+    // The rule need not be on the directory that has the hosts.
+    SetRule(GetParam() % 2 == 0 ? top_ : kRoot, 1'000'000, kTotalBytes);
+    Join();
+  }
+
+  void Join() {
+    const uint64_t directory = MakeHost(top_, StrCat("web", hosts_.size()));
+    hosts_.push_back({directory, Make(directory, "shop", v1::DIRECTORY)});
+    if (random_() % 3 != 0) return;
+    v1::MetaOp op;
+    op.mutable_set_expiry()->set_inode(random_() % 2 == 0 ? directory : hosts_.back().service);
+    op.mutable_set_expiry()->mutable_rule()->set_after_seconds(2'000'000);
+    op.mutable_set_expiry()->mutable_rule()->set_inherits_size(true);
+    EXPECT_FALSE(Apply(op).has_error());
+  }
+  void Log(Host& host, uint64_t bytes) {
+    const uint64_t parent = random_() % 2 == 0 ? host.directory : host.service;
+    const uint64_t inode = Write(parent, StrCat(++names_), bytes);
+    const bool stays_open = random_() % 8 == 0;
+    (stays_open ? host.open : host.closed)[inode] = bytes;
+    if (stays_open) {
+      EXPECT_TRUE(open_->Open(kClient, InodeId(inode)).ok());
+    }
+  }
+  void CloseLogs(Host& host) {
+    for (const auto& [inode, size] : host.open) open_->Close(kClient, InodeId(inode));
+    host.closed.merge(host.open);
+  }
+  uint64_t BytesUpTo(uint64_t share) const {
+    uint64_t sum = 0;
+    for (const Host& host : hosts_) sum += std::min(host.bytes(), share);
+    return sum;
+  }
+
+  void OnApplied(const v1::ExpireOp& op, const v1::ExpiredFiles& result) override {
+    for (const uint32_t index : result.removed())
+      for (Host& host : hosts_) {
+        const uint64_t inode = op.files(static_cast<int>(index)).inode();
+        EXPECT_FALSE(host.open.contains(inode));
+        if (!host.closed.contains(inode)) continue;
+        EXPECT_GT(host.bytes(), kTotalBytes / hosts_.size()) << "a host had less than its share";
+        host.closed.erase(inode);
+      }
+  }
+
+  std::mt19937 random_;
+  const uint64_t top_ = Make(kRoot, "hosts", v1::DIRECTORY);
+  std::vector<Host> hosts_;
+  int names_ = 0;
+};
+
+TEST_P(SharedLimitModelTest, NoHostLosesALineWhileItHasLessThanItsShare) {
+  for (int step = 0; step < 600 && !HasFailure(); ++step) {
+    clock_.now += std::chrono::milliseconds(1 + random_() % 4000);
+    const size_t number = random_() % hosts_.size();
+    if (const uint64_t choice = random_() % 100; choice < 50)
+      StepJob();
+    else if (choice < 92)
+      Log(hosts_[number], 1 + random_() % (number % 2 == 0 ? 900 : 30));
+    else if (choice < 97)
+      CloseLogs(hosts_[number]);
+    else
+      Join();
+  }
+  RunAfter(std::chrono::hours(1));
+  for (Host& host : hosts_) CloseLogs(host);
+  for (int flood = 0; flood < 20; ++flood)
+    hosts_[0].closed[Write(hosts_[0].directory, StrCat(++names_), 900)] = 900;
+  // A host may keep what the others leave, and not only an equal part.
+  uint64_t share = 0;
+  while (BytesUpTo(share + 1) <= kTotalBytes) ++share;
+  const std::vector<Host> before = hosts_;
+  for (int scan = 0; scan < 3; ++scan) RunAfter(std::chrono::hours(1));
+  EXPECT_LE(BytesUpTo(UINT64_MAX), kTotalBytes);
+  for (size_t i = 0; i < hosts_.size(); ++i)
+    EXPECT_GE(hosts_[i].bytes() + (before[i].bytes() > share ? 900 : 0),
+              std::min(before[i].bytes(), share))
+        << "web" << i;
+}
+
 int ExpirySeeds() {
   const char* seeds = std::getenv("APPENDFS_EXPIRY_SEEDS");
   return seeds ? static_cast<int>(std::strtol(seeds, nullptr, 10)) : 8;
 }
 INSTANTIATE_TEST_SUITE_P(Seeds, ExpiryModelTest, testing::Range(0, ExpirySeeds()));
 INSTANTIATE_TEST_SUITE_P(Seeds, HostLimitModelTest, testing::Range(0, ExpirySeeds()));
+INSTANTIATE_TEST_SUITE_P(Seeds, SharedLimitModelTest, testing::Range(0, ExpirySeeds()));
 
 }  // namespace
 }  // namespace appendfs

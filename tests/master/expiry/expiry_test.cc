@@ -30,10 +30,21 @@ class ExpiryTest : public ExpiryFixture {
         Snapshot(), masters, request,
         {.time_ns = clock_.WallNanos(),
          .is_open = [this](InodeId inode) { return open_->IsOpen(inode); },
-         .is_kept_open = [this](InodeId inode) { return open_->IsOpenToAppend(inode); },
+         .is_open_to_append = [this](InodeId inode) { return open_->IsOpenToAppend(inode); },
          .tail_lengths =
              [](const auto& tails) { return std::vector<uint64_t>(tails.size(), 900); }},
         [] { return false; });
+  }
+  // Sets a rule as the command does, which leaves out the limits that it does not mention.
+  void Expire(const std::string& path, std::optional<uint64_t> after_seconds,
+              std::optional<uint64_t> above_bytes) {
+    v1::SetExpiryRequest request;
+    request.set_path(path);
+    if (after_seconds) request.set_after_seconds(*after_seconds);
+    if (above_bytes) request.set_above_bytes(*above_bytes);
+    v1::MetaOp op;
+    *op.mutable_set_expiry() = Plan(request).value().op;
+    EXPECT_FALSE(Apply(op).has_error());
   }
   uint64_t Format() { return GetNumber(ns_.tables(), layout::kFormatVersionKey).value(); }
 
@@ -86,18 +97,93 @@ TEST_F(ExpiryTest, BySize_PurgesTheOldest_AndIgnoresTheTrash) {
   EXPECT_EQ(removed_bytes_, 1700u);
 }
 
-TEST_F(ExpiryTest, BySize_OnlyOpenAndRetainedFilesLeft_IsBlocked) {
+TEST_F(ExpiryTest, BySize_OpenAndRetainedFiles_PushOutNoOtherFile_AndBlockTheRule) {
   const uint64_t audit = Make(web_, "audit", v1::DIRECTORY);
+  Write(web_, "closed", 200);
   Write(audit, "log", 200);
   ASSERT_TRUE(open_->Open(kClient, InodeId(Write(web_, "open", 200))).ok());
-  Write(web_, "closed", 200);
   Retain(audit);
   SetRule(web_, 0, 300);
-  RunAfter(ExpiryJob::kWaitForReaders);
-  EXPECT_THAT(ns_.List(web_), ElementsAre("audit", "open"));
+  for (int scan = 0; scan < 3; ++scan) RunAfter(seconds(20));
+  EXPECT_THAT(ns_.List(web_), ElementsAre("audit", "closed", "open"));
   EXPECT_TRUE(report_.is_blocked);
   EXPECT_EQ(report_.open.bytes, 200u);
   EXPECT_EQ(report_.retained.bytes, 200u);
+}
+
+TEST_F(ExpiryTest, BySize_AFileLargerThanTheLimit_PushesOutNoOtherFile) {
+  Write(web_, "auth.log", 10);
+  Write(web_, "flood", 301);
+  SetRule(web_, 0, 300);
+  RunAfter(seconds(1));
+  EXPECT_THAT(ns_.List(web_), ElementsAre("auth.log"));
+}
+
+TEST_F(ExpiryTest, BySize_UnderAQuota_LeavesRoomBesideTheOpenLogs) {
+  v1::MetaOp quota;
+  quota.mutable_set_quota()->set_inode(web_);
+  quota.mutable_set_quota()->set_max_bytes(1000);
+  ASSERT_FALSE(Apply(quota).has_error());
+  SetRule(web_, 0, 1000);
+  for (const char* name : {"1", "2", "3"}) Write(web_, name, 280);
+  for (const char* name : {"a.log", "b.log"})
+    ASSERT_TRUE(open_->Open(kClient, InodeId(Write(web_, name, 80))).ok());
+  RunAfter(seconds(1));
+  EXPECT_THAT(ns_.List(web_), ElementsAre("2", "3", "a.log", "b.log"));
+}
+
+TEST_F(ExpiryTest, NearerSizeLimit_KeepsTheAgeAbove_AlsoWhenThatChanges) {
+  const uint64_t host = MakeHost(web_, "host");
+  Write(host, "log", 500);
+  Expire("/web", 1000, 100);
+  Expire("/web/host", std::nullopt, 5000);
+  RunAfter(seconds(200));
+  EXPECT_THAT(ns_.List(host), ElementsAre("log"));
+  Expire("/web", 100, std::nullopt);
+  RunAfter(seconds(1));
+  EXPECT_THAT(ns_.List(host), IsEmpty());
+}
+
+TEST_F(ExpiryTest, NearerAgeLimit_StaysWithinTheTotalAbove_UntilThatIsSwitchedOff) {
+  const uint64_t audit = Make(web_, "audit", v1::DIRECTORY);
+  Expire("/web/audit", 1'000'000, std::nullopt);
+  Expire("/web", 100, 250);
+  for (const char* name : {"1", "2"}) Write(audit, name, 100);
+  RunAfter(seconds(200));
+  EXPECT_THAT(ns_.List(audit), ElementsAre("1", "2"));
+  Write(web_, "3", 100);
+  RunAfter(seconds(10));
+  EXPECT_THAT(ns_.List(audit), ElementsAre("2"));
+  Expire("/web/audit", std::nullopt, 0);
+  Write(web_, "4", 100);
+  RunAfter(seconds(10));
+  EXPECT_THAT(ns_.List(audit), ElementsAre("2"));
+}
+
+TEST_F(ExpiryTest, StoredRule_InheritsNothing_AlsoAfterAChange) {
+  const uint64_t host = Make(web_, "host", v1::DIRECTORY);
+  Write(host, "log", 10);
+  SetRule(web_, 100, 0);
+  SetRule(host, 0, 1000);
+  Expire("/web/host", std::nullopt, 2000);
+  RunAfter(seconds(200));
+  EXPECT_THAT(ns_.List(host), ElementsAre("log"));
+}
+
+TEST_F(ExpiryTest, Lift_PreviewsTheLimitsOfBothRulesAbove) {
+  const uint64_t keep = Make(web_, "keep", v1::DIRECTORY);
+  Write(keep, "old", 10);
+  SetRule(keep, 0, 0);
+  Expire("/", 100, std::nullopt);
+  Expire("/web", std::nullopt, 50);
+  RunAfter(seconds(200));
+  Write(keep, "large", 100);
+  v1::SetExpiryRequest request;
+  request.set_path("/web/keep");
+  request.set_lift(true);
+  const v1::SetExpiryResponse preview = Plan(request)->response;
+  EXPECT_EQ(preview.bytes_by_age(), 10u);
+  EXPECT_EQ(preview.bytes_by_size(), 100u);
 }
 
 TEST_F(ExpiryTest, BySize_AReaderOfTheOldestFile_DoesNotChangeWhichFileGoes) {

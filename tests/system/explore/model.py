@@ -174,6 +174,7 @@ class Model:
         kept = set(open_logs)
         for log in self.logs:
             for name in log.names if log not in kept else ():
+                # The listing of a rule includes the limits that it inherits.
                 after, above = self.rule("expire", name) or (0, 0)
                 # Compressed copies count too.
                 is_due = after > 0 or 0 < above < 2 * written

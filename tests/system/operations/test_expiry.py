@@ -55,8 +55,9 @@ def test_size_limit_needs_confirmation_and_spares_open_files(
     assert cluster.json("expire")["directories"] == []
 
     with open(web / "d", "ab+") as log:
+        cluster.cli("rotate", "/web", "--never")
         cluster.cli("expire", "/web", "--above", "25K", "--yes")
-        await_names(web, "a", "d")
+        await_names(web, "a", "b", "d")
         assert "/web/" not in cluster.cli("trash", "ls").stdout
         cluster.cli("expire", "/web", "--above", "5K", "--yes")
         await_names(web, "d")

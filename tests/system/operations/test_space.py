@@ -168,6 +168,7 @@ def test_quota_and_expiry_of_one_size_keep_the_log_going(make_cluster: MakeClust
     web.mkdir()
     cluster.cli("trash", "keep", "7d")
     cluster.cli("quota", "set", "/web", "--bytes", "4M")
+    cluster.cli("rotate", "/web", "--never")  # the test decides where the files end
     assert "3.6 MiB" in cluster.cli("expire", "/web", "--above", "4M").stdout
     assert "3.6 MiB" in cluster.cli("quota", "set", "/web", "--bytes", "4M").stderr
     assert can_append(cluster, "/other.log")
