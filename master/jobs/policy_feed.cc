@@ -28,7 +28,8 @@ absl::Status PolicyFeed::Poll(const KeyValueReader& tables,
 
 PolicyFeeds::PolicyFeeds(NamespaceStateMachine& machine) {
   machine.ObservePolicies([this](uint64_t quota, const std::string& record) {
-    for (PolicyFeed* feed : {&trash, &retention, &rotation, &expiry}) feed->Add(quota, record);
+    for (PolicyFeed* feed : {&trash, &retention, &rotation, &size_limit_rotation, &expiry})
+      feed->Add(quota, record);
   });
 }
 

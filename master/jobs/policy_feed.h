@@ -31,7 +31,7 @@ class PolicyFeed {
 // The feeds of one leader's jobs. They must exist for as long as its log runs.
 struct PolicyFeeds {
   explicit PolicyFeeds(NamespaceStateMachine& machine);
-  PolicyFeed trash, retention, rotation, expiry;
+  PolicyFeed trash, retention, rotation, size_limit_rotation, expiry;
 };
 
 }  // namespace appendfs

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "master/state/expiry_rules.h"
+
 namespace appendfs {
 namespace {
 
@@ -17,7 +19,8 @@ constexpr Duration kBatchInterval = std::chrono::milliseconds(125);
 
 class RotationJob::Task final : public RuleTask {
  public:
-  Task(RotationJob& job, DirectoryRotation rule) : job_(job), rule_(std::move(rule)) {}
+  Task(RotationJob& job, DirectoryRotation rule, v1::ExpiryRule size_limit = {})
+      : job_(job), rule_(std::move(rule)), size_limit_(std::move(size_limit)) {}
 
   // A log grows without the master, so only a scan can rule out that it is too large.
   Excess excess() const override {
@@ -31,6 +34,7 @@ class RotationJob::Task final : public RuleTask {
     APPENDFS_ASSIGN_OR_RETURN(const bool is_paused, IsRulePaused(*tables, rule_.rule));
     if (is_paused) return absl::OkStatus();
     RotationScan::Options options = job_.environment_.scan_options();
+    options.size_limit = size_limit_;
     options.watched_sizes = watched_sizes_;  // copied, because the pass may be dropped
     if (const uint64_t every = rule_.rule.every_seconds(); every != 0)
       next_period_ = job_.source_.clock.Monotonic() + std::chrono::seconds(every) -
@@ -72,6 +76,7 @@ class RotationJob::Task final : public RuleTask {
 
   RotationJob& job_;
   const DirectoryRotation rule_;
+  const v1::ExpiryRule size_limit_;
   absl::flat_hash_map<InodeId, uint64_t> watched_sizes_;
   Duration next_period_ = Duration::max();  // when the period in which the last scan began ends
   std::unique_ptr<RotationScan> scan_;      // null once it is complete
@@ -82,9 +87,21 @@ RotationJob::RotationJob(Source source, Environment environment)
     : RuleScheduler(std::move(source), {.rest_factor = 4, .max_interval = std::chrono::minutes(1)}),
       environment_(std::move(environment)) {}
 
+uint64_t RotationJob::RuleId(const v1::QuotaRecord& policy) const {
+  if (!environment_.is_for_size_limits) return policy.rotation().id();
+  return OwnLimit(policy.expiry(), ExpiryLimit::kSize) == 0 ? 0 : policy.expiry().id();
+}
+
 std::unique_ptr<RuleTask> RotationJob::MakeTask(const v1::QuotaRecord& policy) {
-  return std::make_unique<Task>(*this,
-                                DirectoryRotation{InodeId(policy.directory()), policy.rotation()});
+  const InodeId directory(policy.directory());
+  if (!environment_.is_for_size_limits)
+    return std::make_unique<Task>(*this, DirectoryRotation{directory, policy.rotation()});
+  v1::RotationRule rule;
+  rule.set_above_bytes(MaxOpenFileBytes(policy.expiry()));
+  rule.set_restored_ns(policy.expiry().restored_ns());
+  rule.add_match("*");
+  rule.add_match(".*");
+  return std::make_unique<Task>(*this, DirectoryRotation{directory, rule}, policy.expiry());
 }
 
 }  // namespace appendfs

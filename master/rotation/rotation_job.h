@@ -20,13 +20,14 @@ class RotationJob final : public RuleScheduler {
   };
   struct Environment {
     std::function<RotationScan::Options()> scan_options;  // for a scan that starts now
-    std::function<void(const Report&)> on_report;
+    std::function<void(const Report&)> on_report = [](const Report&) {};
+    bool is_for_size_limits = false;  // scan the size limits of expiry rules instead
   };
   RotationJob(Source source, Environment environment);
 
  private:
   class Task;
-  uint64_t RuleId(const v1::QuotaRecord& policy) const override { return policy.rotation().id(); }
+  uint64_t RuleId(const v1::QuotaRecord& policy) const override;
   std::unique_ptr<RuleTask> MakeTask(const v1::QuotaRecord& policy) override;
 
   const Environment environment_;

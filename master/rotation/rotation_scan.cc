@@ -42,12 +42,15 @@ RotationScan::RotationScan(std::shared_ptr<const KeyValueReader> tables, Directo
     : tables_(std::move(tables)),
       rule_(std::move(rule)),
       options_(std::move(options)),
+      size_limit_bytes_(OwnLimit(options_.size_limit, ExpiryLimit::kSize)),
       walk_(*tables_, HasRotationLimits(rule_.rule) ? rule_.directory : InodeId(),
-            /*on_indexed=*/nullptr,
-            [this](const v1::InodeRecord& directory) -> absl::StatusOr<bool> {
-              APPENDFS_ASSIGN_OR_RETURN(const auto own_rule, OwnRotationRule(*tables_, directory));
-              return own_rule.has_value();
-            }) {}
+            /*on_indexed=*/nullptr, std::bind_front(&RotationScan::HasOwnRule, this)) {}
+
+absl::StatusOr<bool> RotationScan::HasOwnRule(const v1::InodeRecord& directory) const {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(*tables_, directory));
+  if (size_limit_bytes_ == 0) return policy.has_rotation();
+  return policy.has_expiry() && !InheritsLimit(policy.expiry(), ExpiryLimit::kSize);
+}
 
 absl::StatusOr<bool> RotationScan::Step() {
   APPENDFS_ASSIGN_OR_RETURN(const bool is_complete,
@@ -59,7 +62,9 @@ absl::StatusOr<bool> RotationScan::Step() {
 absl::Status RotationScan::VisitFile(const v1::InodeRecord& directory, const std::string& name,
                                      InodeId inode) {
   const v1::RotationRule& rule = rule_.rule;
-  if (!MatchesRotationRule(rule, name)) return absl::OkStatus();
+  const bool is_beside_limits = options_.size_limit.each_bytes() != 0 &&
+                                InodeId(directory.attributes().inode()) == rule_.directory;
+  if (is_beside_limits || !MatchesRotationRule(rule, name)) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, GetInode(*tables_, inode));
   if (absl::Status is_log = CheckIsLog(*tables_, file, name); !is_log.ok())
     return HasReason(is_log, v1::NOT_PERMITTED) ? absl::OkStatus() : is_log;
@@ -119,7 +124,11 @@ absl::Status RotationScan::Decide(Candidate file) {
   const bool is_over_limit = file.is_old || file.size > SizeLimitOf(rule_.rule);
   if (file.is_log) return is_over_limit ? AddDue(std::move(file.op)) : absl::OkStatus();
   // A copy is not watched either, or its last bytes would count as growth at the next scan.
-  if (MayBeCopy(rule_.rule, file.size, file.first_chunk_ns, options_.time_ns))
+  const bool may_be_copy = MayBeCopy(rule_.rule, file.size, file.first_chunk_ns, options_.time_ns);
+  // rsync gives its copy a hidden name. A size limit cannot keep a file that is larger than itself.
+  if (size_limit_bytes_ == 0
+          ? may_be_copy
+          : (may_be_copy || file.op.name().starts_with('.')) && file.size <= size_limit_bytes_)
     return absl::OkStatus();
   // A program that opens its log for each line is rarely caught with the file open.
   const auto before = options_.watched_sizes.find(inode);
@@ -137,6 +146,10 @@ absl::Status RotationScan::Decide(Candidate file) {
 // The obstacles are checked here, because a rotation that is refused has sealed a chunk for
 // nothing.
 absl::Status RotationScan::AddDue(v1::RotateOp op) {
+  if (size_limit_bytes_ != 0) {
+    APPENDFS_ASSIGN_OR_RETURN(const auto own, NearestRotationRule(*tables_, InodeId(op.parent())));
+    if (own && !HasRotationLimits(own->rule)) return absl::OkStatus();
+  }
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory,
                             GetDirectory(*tables_, InodeId(op.parent())));
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, GetInode(*tables_, InodeId(op.inode())));

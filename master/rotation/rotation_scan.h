@@ -45,6 +45,9 @@ class RotationScan {
     // Returns the current lengths of chunks that are not at rest, or 0 for those that are unknown.
     std::function<std::vector<uint64_t>(const std::vector<v1::Chunk>&)> tail_lengths;
     absl::flat_hash_map<InodeId, uint64_t> watched_sizes;  // from the previous scan
+    // If this has a size limit, the scan covers the files under that, and not those of a rotation
+    // rule. It only spares the directories that are exempt from rotation.
+    v1::ExpiryRule size_limit;
   };
   RotationScan(std::shared_ptr<const KeyValueReader> tables, DirectoryRotation rule,
                Options options);
@@ -69,6 +72,7 @@ class RotationScan {
     v1::Chunk tail;
   };
 
+  absl::StatusOr<bool> HasOwnRule(const v1::InodeRecord& directory) const;
   absl::Status VisitFile(const v1::InodeRecord& directory, const std::string& name, InodeId inode);
   absl::Status CheckGrowingLogs();
   // Adds the file to the plan if it is due, or else to the watched files.
@@ -78,6 +82,7 @@ class RotationScan {
   const std::shared_ptr<const KeyValueReader> tables_;
   const DirectoryRotation rule_;
   const Options options_;
+  const uint64_t size_limit_bytes_;  // of Options::size_limit, or 0
   RuleWalk walk_;
   std::vector<GrowingLog> growing_;  // those that the current step has found
   RotationPlan plan_;

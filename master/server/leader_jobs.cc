@@ -32,6 +32,10 @@ LeaderJobs::LeaderJobs(const Context& context)
       rotation_(RuleSource(context.leader, context.policies.rotation, rotation_driver_),
                 {.scan_options = [this] { return rotation_driver_.ScanOptions(); },
                  .on_report = [this](const auto& report) { rotation_driver_.Publish(report); }}),
+      size_limit_rotation_({context.leader.clock, context.policies.size_limit_rotation,
+                            [&log = context.leader.log] { return log.Snapshot(); }},
+                           {.scan_options = [this] { return rotation_driver_.ScanOptions(); },
+                            .is_for_size_limits = true}),
       expiry_(RuleSource(context.leader, context.policies.expiry, expiry_monitor_),
               {.open_inodes = context.open_inodes,
                .on_report = [this](const auto& report) { expiry_monitor_.Publish(report); },
@@ -45,7 +49,8 @@ LeaderJobs::LeaderJobs(const Context& context)
                {"expiry", expiry_, JobGate::kMayRemove}},
               context.make_executor("jobs")),
       blocking_runner_(RunnerContext(context, rotation_driver_),
-                       {{"rotation", rotation_, JobGate::kMayRotate}},
+                       {{"rotation", rotation_, JobGate::kMayRotate},
+                        {"rotation under size limits", size_limit_rotation_, JobGate::kMayRotate}},
                        context.make_executor("rotation")) {}
 
 }  // namespace appendfs

@@ -40,10 +40,10 @@ class LeaderJobs {
   QuotaCounter quotas_;
   DedupTrimmer trimmer_;
   RetentionClock retention_;
-  RotationJob rotation_;
+  RotationJob rotation_, size_limit_rotation_;
   ExpiryJob expiry_;
   JobRunner runner_;
-  JobRunner blocking_runner_;  // for the job that waits for chunkservers
+  JobRunner blocking_runner_;  // for the jobs that wait for chunkservers
 };
 
 }  // namespace appendfs

@@ -32,10 +32,11 @@ class RotationTest : public ExpiryFixture {
     EXPECT_FALSE(Apply(op).has_error());
   }
   // Runs the job for `time`, and returns the operations that it has asked for.
-  std::vector<v1::RotateOp> RunRotation(Duration time) {
+  std::vector<v1::RotateOp> RunRotation(Duration time) { return Run(rotation_, time); }
+  std::vector<v1::RotateOp> Run(RotationJob& job, Duration time) {
     std::vector<v1::RotateOp> asked;
     for (const Duration end = clock_.now + time; clock_.now < end;) {
-      const JobStep action = rotation_.Step().value();
+      const JobStep action = job.Step().value();
       for (const v1::RotateOp& rotate : action.rotations) {
         v1::MetaOp op;
         *op.mutable_rotate() = asked.emplace_back(rotate);
@@ -85,6 +86,9 @@ class RotationTest : public ExpiryFixture {
   RotationJob rotation_{{clock_, policies_->rotation, [this] { return Snapshot(); }},
                         {.scan_options = [this] { return ScanOptions(); },
                          .on_report = [this](const auto& report) { rotation_report_ = report; }}};
+  RotationJob size_limits_{
+      {clock_, policies_->size_limit_rotation, [this] { return Snapshot(); }},
+      {.scan_options = [this] { return ScanOptions(); }, .is_for_size_limits = true}};
   RotationJob::Report rotation_report_;
 };
 
@@ -278,6 +282,45 @@ TEST_F(RotationTest, LogAsFastAsACopy_IsDueAfterAMinute) {
   for (const size_t due : {0, 1}) {
     clock_.now += std::chrono::seconds(31);
     RotationScan scan(Snapshot(), AllRules<v1::RotationRule>(ns_.tables())->front(), ScanOptions());
+    ASSERT_TRUE(scan.Step().value());
+    EXPECT_THAT(scan.Finish().due, testing::SizeIs(due));
+  }
+}
+
+TEST_F(RotationTest, SizeLimit_RotatesWhatIsWrittenAboveATenthOfIt_WhateverItsName) {
+  const uint64_t backups = Make(web_, "backups", v1::DIRECTORY),
+                 unlimited = Make(web_, "unlimited", v1::DIRECTORY);
+  v1::MetaOp never;
+  never.mutable_set_rotation()->set_inode(backups);
+  never.mutable_set_rotation()->mutable_rule();
+  ASSERT_FALSE(Apply(never).has_error());
+  SetRule(unlimited, 0, 0);
+  SetRule(web_, 0, 500);
+  const uint64_t reopened = Write(web_, "reopened", 60);
+  Write(web_, "finished", 60);
+  for (const uint64_t file :
+       {Write(web_, "catalina.out", 51), Write(web_, "small.out", 50),
+        Write(web_, ".copy.tar.Ab12Cd", 500), Write(web_, ".xsession-errors", 501),
+        Write(backups, "dump", 600), Write(unlimited, "dump", 600)})
+    OpenToAppend(file);
+  const auto named = [](const char* name) { return testing::Property(&v1::RotateOp::name, name); };
+  EXPECT_THAT(Run(size_limits_, std::chrono::seconds(5)),
+              testing::UnorderedElementsAre(named("catalina.out"), named(".xsession-errors")));
+  Append(reopened, 1);
+  EXPECT_THAT(Run(size_limits_, std::chrono::seconds(5)), testing::ElementsAre(named("reopened")));
+}
+
+TEST_F(RotationTest, SizeLimit_GivesACopyTime_UntilItExceedsTheWholeLimit) {
+  StartAppend(first_);
+  OpenToAppend(first_);
+  v1::RotationRule rule;
+  rule.set_above_bytes(1);
+  rule.add_match("*");
+  RotationScan::Options options = ScanOptions();
+  options.size_limit.set_above_bytes(8 << 20);
+  for (const size_t due : {0, 1}) {
+    tail_length_ += 5 << 20;
+    RotationScan scan(Snapshot(), {InodeId(web_), rule}, options);
     ASSERT_TRUE(scan.Step().value());
     EXPECT_THAT(scan.Finish().due, testing::SizeIs(due));
   }

@@ -90,6 +90,9 @@ def run_episode(plan: Plan, evidence: Path | None = None, is_verbose: bool = Fal
         user_actions.make_directories(world)
         if "trash" in plan.features:
             world.cluster.cli("trash", "keep", "1d")
+        if "expiry" in plan.features:
+            # The model cannot follow the rotations of a size limit. The storms and hosts do.
+            world.cluster.cli("rotate", world.path(""), "--never")
         for done, step in enumerate(plan.steps, 1):
             if run_step(world, step):
                 outcome.covered.add(step.name)

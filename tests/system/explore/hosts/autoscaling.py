@@ -1,6 +1,7 @@
 """The days of an autoscaled group. Its operator only dismisses lost hosts, and restores."""
 
 import shutil
+from pathlib import Path
 
 from cluster import PATIENCE
 from explore.habits.fleet import TOP
@@ -8,16 +9,18 @@ from explore.hosts.events import event
 from explore.hosts.host import Host
 from explore.hosts.remedies import follow_status, terminate_host
 from explore.hosts.trial import Trial
-from harness.logs import append_synced, rotated_files
+from harness.logs import opened, rotated_files, write_synced
 from tools import wait_until
 
 DAYS = ("scale_out", "scale_in", "lose", "flood", "interrupted_import", "rotate")
-EACH_BYTES = 2 << 20
+LIMIT_BYTES = 4 << 20
 
 
 def prepare_group(trial: Trial) -> None:
     trial.site.token_options = ("--retire-after", "2s")
-    trial.site.cli("expire", TOP, "--above", f"{EACH_BYTES}B", "--each")
+    each = trial.draw.choice(((), (), ("--each",)))
+    trial.site.cli("expire", TOP, "--above", "off")
+    trial.site.cli("expire", TOP, "--above", f"{LIMIT_BYTES}B", *each)
 
 
 def await_retired(trial: Trial, host: Host) -> None:
@@ -49,14 +52,21 @@ def lose(trial: Trial) -> None:
 
 @event
 def flood(trial: Trial) -> None:
+    """No rotation rule matches the name of the log."""
+    def has_share_left(directory: Path) -> bool:
+        used = sum(file.stat().st_size for file in directory.iterdir())
+        return used <= LIMIT_BYTES // len(trial.hosts)
+
     host = trial.pick_connected()
-    log = trial.site.observer / TOP[1:] / host.identity / "flood"
-    others = [file for one in trial.logs if one.parent != log.parent for file in rotated_files(one)]
-    for _ in range(3):
-        append_synced(host.point / log.name, b"debug\n" * (EACH_BYTES // 14))
-        wait_until(lambda: log.stat().st_size >= EACH_BYTES // 14 * 6, PATIENCE)
-        trial.site.cli("rotate", f"{TOP}/{host.identity}/{log.name}", "--now")
-    wait_until(lambda: len(rotated_files(log)) < 3, PATIENCE, "the flood displaces its own files")
+    log = trial.site.observer / TOP[1:] / host.identity / "catalina.out"
+    others = [file for one in trial.logs if one.parent != log.parent for file in rotated_files(one)
+              if not rotated_files(one.with_name(log.name)) and has_share_left(one.parent)]
+    seen = set(rotated_files(log))
+    with opened(host.point / log.name) as descriptor:
+        for _ in range(3):
+            write_synced(descriptor, b"debug\n" * (LIMIT_BYTES // 14))
+            seen |= wait_until(lambda: set(rotated_files(log)) - seen, PATIENCE, "it is rotated")
+    wait_until(lambda: seen - set(rotated_files(log)), PATIENCE, "it displaces its own files")
     assert all(file.exists() for file in others), "a flood has displaced another host's file"
 
 
@@ -64,7 +74,7 @@ def flood(trial: Trial) -> None:
 def interrupted_import(trial: Trial) -> None:
     host = trial.pick_connected()
     directory = trial.site.observer / TOP[1:] / host.identity
-    host.interrupt_import(b"old\n" * EACH_BYTES)
+    host.interrupt_import(b"old\n" * (LIMIT_BYTES // 2))
     left = [file.name for file in directory.iterdir() if "import" in file.name]
     assert not left, f"an interrupted import leaves {left}"
 
