@@ -135,6 +135,8 @@ master_jobs_sources = files(
 
 # Removes files by age and by size.
 master_expiry_sources = files(
+  'expiry/arrival_log.cc',
+  'expiry/arrival_trial.cc',
   'expiry/current_log.cc',
   'expiry/expiry_clock.cc',
   'expiry/expiry_monitor.cc',

@@ -53,6 +53,7 @@ struct LeaderContext {
   std::function<void(uint64_t)> on_rows_read;
   Audit* audit = nullptr;               // null if there is no audit log
   ActivityMonitor* activity = nullptr;  // null if the busiest logs are not tracked
+  MetaLog* arrival_log = &log;          // for the operations that copy, move or restore files
 };
 
 }  // namespace appendfs

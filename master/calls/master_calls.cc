@@ -334,7 +334,7 @@ void MasterCalls::Propose(v1::MetaOp op, const v1::MutationId& mutation, Take ta
   const InodeId creates_in(op.make_node().parent());
   if (const std::optional<ClientId> appender = AppenderOfNewFile(op)) AddFirstChunk(*appender, op);
   v1::AllocateChunkOp chunk = op.first_chunk();
-  context_.log.Propose(
+  context_.arrival_log->Propose(
       std::move(op), [this, mutation, take, creates_in, chunk = std::move(chunk),
                       reply = std::move(reply)](absl::StatusOr<v1::MetaResult> result) mutable {
         if (chunk.handle() != 0)

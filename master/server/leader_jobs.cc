@@ -25,7 +25,7 @@ LeaderJobs::LeaderJobs(const Context& context)
     : rotation_driver_(context.leader, context.open_inodes, context.events, context.tail_lengths),
       expiry_monitor_(
           {context.leader.log, context.leader.clock, context.events, context.is_archive_failing}),
-      trash_(context.leader.log, context.leader.chunks, context.leader.clock,
+      trash_(context.arrival_log, context.leader.chunks, context.leader.clock,
              context.policies.trash, context.events),
       quotas_(context.leader.log),
       retention_(context.leader.log, context.policies.retention, context.leader.clock),

@@ -20,6 +20,7 @@ class LeaderJobs {
  public:
   struct Context {
     RotationContext leader;
+    MetaLog& arrival_log;  // as in LeaderContext
     const OpenInodes& open_inodes;
     PolicyFeeds& policies;
     ClusterEvents& events;

@@ -20,6 +20,7 @@
 #include "master/chunks/chunk_manager.h"
 #include "master/chunks/fleet_control.h"
 #include "master/chunks/tail_lengths.h"
+#include "master/expiry/arrival_log.h"
 #include "master/monitoring/event_log.h"
 #include "master/server/leader_jobs.h"
 #include "master/services/services.h"
@@ -144,6 +145,9 @@ absl::Status LeaderState::OpenChunks() {
       *opened_.log, open_inodes_, *sessions_, *chunks_, clock_, opened_.cluster_uuid,
       opened_.incarnation, options_.chunk_bytes, &dependencies_.events, &dependencies_.disk_space,
       lease_, dependencies_.masters, identities_.get(), peers_.get(), dependencies_.credentials});
+  arrival_log_ =
+      std::make_unique<ArrivalLog>(*opened_.log, *chunks_, clock_, MakeThreadExecutor("arrivals"));
+  context_->arrival_log = arrival_log_.get();
   context_->audit = dependencies_.audit;
   context_->locks = locks_.get();
   activity_ = std::make_unique<ActivityMonitor>(clock_);
@@ -181,6 +185,7 @@ void LeaderState::StartJobs() {
   };
   jobs_ = std::make_unique<LeaderJobs>(LeaderJobs::Context{
       .leader = {*opened_.log, *chunks_, clock_, invalidate},
+      .arrival_log = *arrival_log_,
       .open_inodes = open_inodes_,
       .policies = policies_,
       .events = dependencies_.events,

@@ -162,6 +162,7 @@ class LeaderState {
   std::unique_ptr<Sessions> sessions_;
   std::unique_ptr<Locks> locks_;
   std::unique_ptr<ChunkManager> chunks_;
+  std::unique_ptr<MetaLog> arrival_log_;
   std::unique_ptr<PeerRegistry> peers_;
   std::unique_ptr<Identities> identities_;
   std::optional<LeaderContext> context_;  // holds references to the members above

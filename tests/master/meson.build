@@ -34,7 +34,7 @@ test('master_jobs', executable('master_jobs_test',
     'archive/archive_data_test.cc', 'archive/archive_model_test.cc', 'monitoring/audit_log_test.cc',
     'monitoring/event_history_test.cc', 'monitoring/event_log_test.cc', 'rotation/rotation_test.cc',
     'rotation/late_ranges_test.cc', 'monitoring/spool_health_test.cc', 'expiry/indexed_scan_test.cc',
-    'expiry/expiry_order_test.cc',
+    'expiry/expiry_order_test.cc', 'expiry/arrival_test.cc',
     include_directories: root, override_options: test_options,
     dependencies: [memory_tables, master_metadata, master_server, gtest, gmock]),
   suite: 'unit', protocol: 'gtest')

@@ -225,6 +225,7 @@ absl::Status SimLeader::StartComponents() {
   timers_ = make_executor("timers");
   jobs_ = std::make_unique<LeaderJobs>(LeaderJobs::Context{
       .leader = MakeRotationContext(),
+      .arrival_log = *log_,
       .open_inodes = open_inodes_,
       .policies = policies_,
       .events = *ClusterEvents::None(),

@@ -1,7 +1,9 @@
 """What happens to imported logs. tests/system/runbooks has the steps of docs/migrate.md."""
 
+import errno
 import os
 import re
+import shutil
 import struct
 import time
 from pathlib import Path
@@ -12,7 +14,7 @@ from cluster import Cluster
 from harness.here import Here
 from harness.joined_host import JoinedHost, invite_hosts
 from harness.logs import append
-from tools import bash, wait_until
+from tools import bash, fails_with, wait_until
 
 HOUR, DAY = 3600, 24 * 3600
 USER_OBJ, USER, GROUP_OBJ, GROUP, MASK, OTHER = 1, 2, 4, 8, 16, 32
@@ -109,6 +111,41 @@ def test_size_limit_deletes_the_oldest_import(cluster: Cluster, here: Here, tmp_
     cluster.cli("expire", top, "--above", "5K", "--after", "2d", "--yes")
     wait_until(lambda: len(os.listdir(here.m)) == 5)
     assert sorted(os.listdir(here.m)) == [f"log.{day}" for day in range(1, 6)]
+
+
+def test_import_that_exceeds_a_hosts_limit_is_refused(cluster: Cluster, tmp_path: Path) -> None:
+    for day in range(1, 9):
+        make_old(tmp_path / f"log.{day}", bytes(1000), day * DAY)
+    cluster.join(invite_hosts(cluster, "/limited"), "importer")
+    cluster.cli("expire", "/limited", "--after", "30d", "--above", "4500B")
+    put = cluster.cli("--identity", cluster.identity("importer")["APPENDFS_IDENTITY"],
+                      "put", "-r", tmp_path, "/imported", check=False)
+    assert put.returncode and "size limit" in put.stderr and "appendfs expire" in put.stderr
+    assert len(os.listdir(cluster.m / "limited/importer/imported")) == 4
+    [change] = cluster.json("expire", "/limited", "--above", "4500B", "--dry-run")["changes"]
+    assert not change["files"]
+    cluster.cli("expire", "/limited/importer", "--above", "8K")
+    cluster.cli("--identity", cluster.identity("importer")["APPENDFS_IDENTITY"],
+                "put", "-r", "-n", f"{tmp_path}/.", "/imported")
+    assert len(os.listdir(cluster.m / "limited/importer/imported")) == 8
+    for path in "/limited/importer", "/limited":
+        cluster.cli("expire", path, "--lift", "--yes")
+
+
+def test_old_file_is_not_moved_or_dated_into_a_full_limit(here: Here, tmp_path: Path) -> None:
+    (full := here.m / "full").mkdir()
+    (here.m / "old").write_bytes(bytes(1000))
+    (full / "today").write_bytes(bytes(1000))
+    here.cluster.cli("seal", f"{here.name}/full/today")
+    here.cluster.cli("expire", f"{here.name}/full", "--above", "1500B")
+    with fails_with(errno.EDQUOT):
+        os.rename(here.m / "old", full / "old")
+    assert sorted(os.listdir(here.m)) == ["full", "old"] and os.listdir(full) == ["today"]
+    make_old(tmp_path / "copy", bytes(1000), DAY)
+    with fails_with(errno.EDQUOT):
+        shutil.copy2(tmp_path / "copy", full)
+    wait_until(lambda: os.listdir(full) == ["copy"])
+    here.cluster.cli("expire", f"{here.name}/full", "--lift")
 
 
 def test_merge_puts_an_import_at_its_own_time(here: Here, tmp_path: Path) -> None:

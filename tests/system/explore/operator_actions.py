@@ -27,7 +27,8 @@ def change_rule(world: World, kind: str, directory: str, options: str) -> None:
 
 @action(needs="expiry")
 def expiry_rule(world: World, directory: str, variant: int) -> None:
-    options = ("--above 300K", "--above 20K", "--after 5s", "--never", "--never", "--lift")
+    options = ("--above 300K", "--above 20K", "--after 5s", "--never", "--never", "--lift",
+               "--after off --above 300K", "--after 5s --above off")
     change_rule(world, "expire", directory, options[variant % len(options)] + " --yes")
 
 
@@ -56,7 +57,7 @@ def neighbours_rule(world: World, variant: int) -> None:
 @action(needs="expiry")
 def import_logs(world: World, variant: int) -> None:
     """Imports three daily files beside the model's, and catches one up. A size limit then deletes
-    the oldest."""
+    the oldest, and refuses an older one."""
     if world.faults or world.has_dead_session:
         raise NotApplicable("expiry may be suspended")
     directory = f"import{time.monotonic_ns()}"
@@ -77,6 +78,10 @@ def import_logs(world: World, variant: int) -> None:
         require(left == ["1", "3" if grown == "3" else "2"], "the oldest import stays", left)
 
     eventually(require_newest, RECOVERY_SECONDS)
+    (local / "4").write_text("\n" * 1000)
+    os.utime(local / "4", (time.time() - 4 * 24 * 3600,) * 2)
+    late = world.cluster.cli("put", "-p", local / "4", top, check=False)
+    require(late.returncode, "a copy that the size limit deletes at once succeeds", top)
 
 
 @action(needs="archive")
