@@ -214,9 +214,12 @@ absl::Status Cluster::Start(const StartOptions& options) {
     StopAll(undo).IgnoreError();  // the startup failure is the error to report
   }
   APPENDFS_RETURN_IF_ERROR(Save());
-  if (status.ok() && geteuid() != 0)
-    status = ChownRoot(MasterAddress(), OperatorFile(), geteuid(), getegid());
-  return status;
+  APPENDFS_RETURN_IF_ERROR(status);
+  if (HasIdentities(layout_))
+    if (const absl::Status linked = identities_.LinkOperator(); !linked.ok() && warning_.empty())
+      warning_ = StrCat(linked.message(), "; select this cluster with 'appendfs cluster env'");
+  if (geteuid() == 0) return absl::OkStatus();
+  return ChownRoot(MasterAddress(), OperatorFile(), geteuid(), getegid());
 }
 
 absl::Status Cluster::StartMasters(const StartOptions& options, std::vector<std::string>& started) {
@@ -397,6 +400,7 @@ absl::Status Cluster::Stop() {
   std::vector<ClusterProcess*> all;
   for (ClusterProcess& process : layout_.processes) all.push_back(&process);
   absl::Status status = StopAll(all);
+  identities_.UnlinkOperator();
   APPENDFS_RETURN_IF_ERROR(Save());
   return status;
 }

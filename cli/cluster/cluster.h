@@ -22,7 +22,7 @@ struct StartOptions {
   std::string mount_options;        // -o options of the new mounts
   int port = 9400;                  // first port of a new cluster; 0 picks free ports
   std::optional<uint64_t> chunk_bytes;  // chunk size of a new cluster
-  bool closed = false;                  // if true, a new cluster requires authentication
+  std::optional<bool> closed;  // whether a new cluster requires authentication; default: true
 };
 
 struct ProcessReport {
@@ -33,7 +33,8 @@ struct ProcessReport {
 
 // Returns `existing`, which is empty for a new cluster, extended by the processes that `options`
 // request, and chooses their ports. Returns INVALID for fewer masters or chunkservers than exist,
-// an even number of masters, or --closed on an existing open cluster. Also returns the errors of
+// an even number of masters, --closed on an existing open cluster, or a directory whose path is too
+// long for a closed cluster's sockets. Also returns the errors of
 // `ChoosePorts` and `PrepareMountPoint`.
 absl::StatusOr<ClusterLayout> PlanCluster(ClusterLayout existing, const std::string& dir,
                                           const StartOptions& options);
@@ -72,7 +73,7 @@ class Cluster {
   // Returns the comma-separated addresses of the masters.
   std::string MasterAddress() const { return layout_.Masters(); }
   const std::string& dir() const { return dir_; }
-  // Explains why the cluster does not serve although `Start` or `Restart` succeeded. Usually empty.
+  // Explains what does not work although `Start` or `Restart` succeeded. Usually empty.
   const std::string& warning() const { return warning_; }
   // Returns the identity file for commands, or an empty string if the cluster has no identities.
   std::string OperatorFile() const {

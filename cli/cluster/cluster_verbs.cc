@@ -74,9 +74,7 @@ ExitCode Change(const Context& context, const Arguments& arguments, bool create,
   const std::string master = cluster->MasterAddress();
   const std::string shell =
       StrCat("eval \"$(appendfs cluster env --dir ", ForShell(cluster->dir()), ")\"");
-  if (!cluster->OperatorFile().empty())
-    std::cout << "\nOther commands need this cluster's identity. To set it, run: " << shell << "\n";
-  else if (master != StrCat("127.0.0.1:", kMasterPort))  // no hint for the default address
+  if (master != StrCat("127.0.0.1:", kMasterPort))  // no hint for the default address
     std::cout << "\nTo use this cluster, pass --master " << ForShell(master) << " or run: " << shell
               << "\n";
   return code;
@@ -123,8 +121,10 @@ void AddStart(CLI::App& cluster, Context& context) {
       ->check(CLI::Range(0, 65535))
       ->capture_default_str();
   verb->add_option("--chunk-bytes", start->chunk_bytes, "Chunk size of a new cluster, such as 64M");
-  verb->add_flag("--closed", start->start.closed,
-                 "Require authentication (mutual TLS) in a new cluster");
+  verb->add_flag_function(
+      "--closed", [start](int64_t count) { start->start.closed = count > 0; },
+      "A new cluster requires authentication (mutual TLS). This is the default; --closed=false "
+      "creates an open cluster, in which every user of this machine can read and remove all files");
   verb->add_option("--wait", start->wait, "Timeout for each process to become ready")
       ->capture_default_str();
 }

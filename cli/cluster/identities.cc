@@ -97,6 +97,27 @@ absl::StatusOr<CallOptions> ClusterIdentities::Calls(const ClusterLayout& layout
   return CallOptions{timeout, operator_, nullptr};
 }
 
+absl::Status ClusterIdentities::LinkOperator() const {
+  APPENDFS_ASSIGN_OR_RETURN(const StoredIdentity stored, ReadIdentityFile(OperatorFile()));
+  const SavedIdentities saved = SavedIdentities::OfThisUser();
+  APPENDFS_RETURN_IF_ERROR(saved.MakeDirectoryFor(v1::ROLE_OPERATOR).status());
+  const std::string link = saved.PathFor(stored.identity->subject());
+  if (PathExists(link)) return absl::OkStatus();
+  std::error_code error;
+  std::filesystem::remove(link, error);  // it dangles if the cluster's directory was moved
+  std::filesystem::create_symlink(OperatorFile(), link, error);
+  return error ? ErrnoError("create", link, error.value()) : absl::OkStatus();
+}
+
+void ClusterIdentities::UnlinkOperator() const {
+  const absl::StatusOr<StoredIdentity> stored = ReadIdentityFile(OperatorFile());
+  if (!stored.ok()) return;
+  const std::string link = SavedIdentities::OfThisUser().PathFor(stored->identity->subject());
+  std::error_code no_link;
+  if (std::filesystem::read_symlink(link, no_link) == OperatorFile())
+    std::filesystem::remove(link, no_link);
+}
+
 absl::StatusOr<std::vector<std::string>> ClusterIdentities::Admit(
     const ClusterLayout& layout, const ClusterProcess& process) const {
   if (process.role == "mount") {

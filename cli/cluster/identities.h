@@ -25,11 +25,11 @@ bool HasIdentities(const ClusterLayout& layout);
 // which store their identities in their data directories, and identity files for commands and
 // mounts:
 //
-//   DIR/identities/operator.pem   for commands; exported by `appendfs cluster env`
+//   DIR/identities/operator.pem   for the user who has started the cluster
 //   DIR/identities/mount1.pem     one for each mount
 //
 // All requests go through the leader's local socket, which accepts the user that runs the master.
-// Nothing is written outside DIR. Not thread-safe.
+// Only the link of `LinkOperator` is outside DIR. Not thread-safe.
 class ClusterIdentities {
  public:
   explicit ClusterIdentities(std::string dir) : dir_(std::move(dir)) {}
@@ -44,6 +44,13 @@ class ClusterIdentities {
   // UNREACHABLE or NOT_LEADER if there is no leader.
   absl::StatusOr<std::vector<std::string>> Admit(const ClusterLayout& layout,
                                                  const ClusterProcess& process) const;
+
+  // Links the operator's file into this user's saved identities, where commands, mounts and
+  // libraries find it by the cluster's address. A copy would be locked out by the next key
+  // rotation. Keeps an identity with which the user has joined the cluster.
+  absl::Status LinkOperator() const;
+  // Removes that link, because another cluster may use the address next.
+  void UnlinkOperator() const;
 
  private:
   static constexpr char kOperator[] = "operator";

@@ -1,3 +1,5 @@
+#include <sys/un.h>
+
 #include <algorithm>
 #include <filesystem>
 
@@ -28,10 +30,17 @@ std::string NameNextMaster(const ClusterLayout& layout, const std::string& dir) 
   }
 }
 
+// Returns true if the data directory was prepared with an existing cluster, as by a restore.
+bool HasContents(const std::string& data_dir) {
+  std::error_code missing;
+  return std::ranges::any_of(
+      std::filesystem::directory_iterator(data_dir, missing),
+      [](const auto& entry) { return entry.path().filename() != "lost+found"; });
+}
+
 // Inserts new masters after the existing ones and before the processes that depend on them.
 void AddMasters(ClusterLayout& layout, const std::string& dir, const std::vector<int>& ports,
                 const StartOptions& options) {
-  const bool by_invitation = options.closed || HasIdentities(layout);
   const int have = layout.Count("master");
   const bool standalone = have + ports.size() == 1;
   const std::string there = layout.Masters();
@@ -47,13 +56,13 @@ void AddMasters(ClusterLayout& layout, const std::string& dir, const std::vector
       master.options = first->options;
       const auto join = std::ranges::find(master.options, "--join");
       if (join != master.options.end()) master.options.erase(join, join + 2);
-      if (by_invitation)
+      if (HasIdentities(layout))
         std::erase(master.options, kClosedFlag);
       else
         master.options.insert(master.options.end(),
                               {"--join", there.empty() ? first->address : there});
-    } else if (options.closed) {
-      master.options.emplace_back(kClosedFlag);
+    } else if (options.closed.has_value() || !HasContents(master.data_dir)) {
+      master.options.push_back(StrCat(kClosedFlag, options.closed.value_or(true) ? "" : "=false"));
     }
     layout.processes.insert(layout.processes.begin() + static_cast<ptrdiff_t>(have + i),
                             std::move(master));
@@ -143,12 +152,16 @@ absl::StatusOr<ClusterLayout> PlanCluster(ClusterLayout existing, const std::str
     return MakeError(
         v1::INVALID,
         StrCat(dir, ": the chunk size is fixed when a cluster is created; omit --chunk-bytes"));
-  if (options.closed && !existing.processes.empty() && !HasIdentities(existing))
+  if (options.closed.value_or(false) && !existing.processes.empty() && !HasIdentities(existing))
     return MakeError(
         v1::INVALID,
         StrCat(dir,
                ": has an open cluster; start it without --closed, then run: appendfs admin close"));
   APPENDFS_RETURN_IF_ERROR(AddServers(existing, dir, masters, wanted, options));
+  const std::string socket = StrCat(existing.processes.front().data_dir, "/admin.sock");
+  if (HasIdentities(existing) && socket.size() >= sizeof(sockaddr_un::sun_path))
+    return MakeError(v1::INVALID, StrCat(socket, ": the path is too long for the master's socket; ",
+                                         "choose a shorter --dir"));
   APPENDFS_RETURN_IF_ERROR(AddMounts(existing, options));
   return existing;
 }

@@ -116,6 +116,13 @@ absl::StatusOr<std::string> SavedIdentities::Save(const StoredIdentity& stored) 
   const Subject& subject = stored.identity->subject();
   APPENDFS_RETURN_IF_ERROR(MakeDirectoryFor(subject.role).status());
   std::string path = PathFor(subject);
+  // `appendfs cluster start` saves a link. A new key must reach its target, or the programs that
+  // name that file would be locked out.
+  if (const auto held = ReadIdentityFile(path); held.ok() && held->identity->subject() == subject) {
+    std::error_code error;
+    path = fs::canonical(path, error);
+    if (error) return ErrnoError("open", PathFor(subject), error.value());
+  }
   // Other programs of this host may know the masters by other addresses.
   const std::unique_ptr<FileSystem> files = MakePosixFileSystem();
   StoredIdentity saved = stored;

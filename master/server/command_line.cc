@@ -78,9 +78,11 @@ void AddOptions(Program& program, CommandLine& line) {
            "creating a cluster. For a closed cluster, give the join token that 'appendfs admin "
            "invite master' prints, or the full path of a file that contains it")
       .Addresses(kMasterPort, MayBeInvitation);
-  line.closed = program.AddFlag("--closed", line.options.closed,
-                                "If --data-dir is empty, create a closed cluster (mutual TLS), "
-                                "which refuses clients and servers without an identity");
+  line.options.closed = true;
+  line.closed = program.AddFlag(
+      "--closed", line.options.closed,
+      "A new cluster refuses clients and servers without an identity (mutual TLS). This is the "
+      "default; --closed=false creates an open cluster, which serves any host");
   program.Add("--identity", line.options.identity,
               "For a closed cluster with your own CA: a directory with tls.crt, tls.key and ca.crt "
               "for this master");

@@ -131,15 +131,13 @@ absl::Status RoleManager::BeginIdentity() {
                             " holds an open cluster: start it without --closed, then close it with "
                             "'appendfs admin close'"));
   if (options.closed)
-    LOG(WARNING) << "this cluster is open (unauthenticated), because --closed applies only to new "
-                    "clusters: close it "
-                    "with 'appendfs admin close'";
+    LOG(WARNING) << "this cluster is open (unauthenticated): close it with 'appendfs admin close'";
   if (is_new && !IsLoopbackAddress(address_))
     context_->events.Emit(
         {"cluster-open", ClusterEvent::Level::kWarning,
          StrCat("any host that can reach ", address_,
                 " can read, change and remove everything: close this cluster with "
-                "'appendfs admin close', or create a new one with --closed")});
+                "'appendfs admin close'")});
   return absl::OkStatus();
 }
 

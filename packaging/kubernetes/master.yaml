@@ -71,8 +71,6 @@ spec:
                 fieldRef: {fieldPath: metadata.namespace}
             - name: MASTERS
               value: appendfs-master-0.appendfs-master:9400,appendfs-master-1.appendfs-master:9400,appendfs-master-2.appendfs-master:9400
-            # Applies to a new cluster only. An existing cluster keeps its mode.
-            - {name: APPENDFS_DEFAULT_CLOSED, value: "true"}
           # appendfs-bootstrap(8) decides whether a new master creates the cluster or joins it.
           command:
             - sh

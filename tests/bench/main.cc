@@ -155,14 +155,15 @@ Side SideOf(const char* name, const Cluster& cluster) {
 }
 
 void CompareWithClosed(const Options& options, const fs::path& scratch) {
-  const Cluster open(options.stage, scratch / "open");
+  const Cluster open(options.stage, scratch / "open", "--closed=false");
   const Cluster closed(options.stage, scratch / "closed", "--closed");
   RunEverything(options, {SideOf("open", open), SideOf("closed", closed)});
 }
 
 void CompareWithManyServers(const Options& options, const fs::path& scratch) {
-  const Cluster three(options.stage, scratch / "three");
-  const Cluster many(options.stage, scratch / "many", "--wait 3m", options.chunkservers);
+  const Cluster three(options.stage, scratch / "three", "--closed=false");
+  const Cluster many(options.stage, scratch / "many", "--closed=false --wait 3m",
+                     options.chunkservers);
   const std::string name = std::to_string(options.chunkservers) + " cs";
   RunEverything(options, {SideOf("3 cs", three), SideOf(name.c_str(), many)});
 }
@@ -228,7 +229,7 @@ int Main(int argc, char** argv) {
   fs::create_directories(local);
   const Side here{"local", {local, local}};
   if (options.mount.empty()) {
-    const Cluster cluster(options.stage, scratch.path() / "cluster");
+    const Cluster cluster(options.stage, scratch.path() / "cluster", "--closed=false");
     RunEverything(options, {here, Side{"appendfs", {cluster.mount, cluster.mount2}}});
     RunLibrary(options, cluster.Master(), cluster.mount);
   } else {

@@ -150,7 +150,7 @@ class Questions:
 
         def healthy():
             status = self.admin_status()
-            assert all(
+            assert status["health"] == "ok" or all(
                 reason.startswith(("disk ", "usable space is low"))
                 or "has no free space" in reason
                 or re.match(r"\d+ spools? ", reason)
@@ -202,8 +202,9 @@ class Cluster(Questions):
             self._start_arguments += ["--disks", str(disks)]
         if masters > 1:
             self._start_arguments += ["--masters", str(masters)]
-        if closed:
-            self._start_arguments += ["--closed"]
+        # Earlier releases create an open cluster by default. `None` leaves the choice to them.
+        if closed is not None:
+            self._start_arguments += ["--closed" if closed else "--closed=false"]
         if racks:
             self._start_arguments += ["--racks", str(racks)]
         live_clusters.append(self)

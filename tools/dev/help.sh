@@ -37,11 +37,11 @@ command_help() {
   case $1 in
     up | down)
       cat <<'TEXT'
-usage: ./dev up [--closed] [--masters 3] [--dir D] [--mount M] [--mount2 M2]
+usage: ./dev up [--closed=false] [--masters 3] [--dir D] [--mount M] [--mount2 M2]
        ./dev down [--dir D]
 
-`up` builds the four programs of a cluster, starts one on this machine and mounts it. --closed
-requires authentication (mutual TLS). D defaults to build/cluster, and M to D/mnt.
+`up` builds the four programs of a cluster, starts one on this machine and mounts it. A new
+cluster requires authentication, unless --closed=false. D defaults to build/cluster, and M to D/mnt.
 `down` unmounts and stops the cluster; its files stay.
 TEXT
       ;;

@@ -63,9 +63,9 @@ std::string MasterProcesses::DataDirectory(size_t master) const {
 }
 
 void MasterProcesses::Start(size_t master) {
-  std::vector<std::string> words = {program_,   "--data-dir",       DataDirectory(master),
-                                    "--listen", addresses_[master], "--http",
-                                    "none",     "--repair-after",   "1"};
+  std::vector<std::string> words = {
+      program_, "--data-dir", DataDirectory(master), "--listen", addresses_[master],
+      "--http", "none",       "--repair-after",      "1",        "--closed=false"};
   if (master > 0) words.insert(words.end(), {"--join", addresses_[0]});
   std::vector<char*> arguments;
   for (std::string& word : words) arguments.push_back(word.data());

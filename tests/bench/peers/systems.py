@@ -165,7 +165,7 @@ def nats(data: Path, _mounts: list[Path]) -> None:
 
 
 SYSTEMS: dict[str, Start] = {
-    "AppendFS": appendfs(), "production": appendfs(*PRODUCTION), "logger": logger,
+    "AppendFS": appendfs("--closed=false"), "production": appendfs(*PRODUCTION), "logger": logger,
     "fleet": fleet,
     "MooseFS": moosefs, "GlusterFS": glusterfs, "CephFS": cephfs, "NATS": nats,
     "local": local_disk,

@@ -78,7 +78,8 @@ TEST_F(ClusterDirectory, Plan_New_HasMasterServersAndMounts) {
                    .chunk_bytes = 4096});
   ASSERT_TRUE(plan.ok()) << plan.status();
   EXPECT_EQ(plan->Names(), "master, cs1, cs2, cs3, mount1, mount2");
-  EXPECT_EQ(plan->Find("master")->options, (std::vector<std::string>{"--chunk-bytes", "4096"}));
+  EXPECT_EQ(plan->Find("master")->options,
+            (std::vector<std::string>{"--chunk-bytes", "4096", "--closed"}));
   EXPECT_EQ(plan->Find("mount1")->options, (std::vector<std::string>{"-o", "ro"}));
   std::set<std::string> addresses;
   for (const ClusterProcess& process : plan->processes)
@@ -88,14 +89,15 @@ TEST_F(ClusterDirectory, Plan_New_HasMasterServersAndMounts) {
 
 TEST_F(ClusterDirectory, Plan_ThreeMasters_OthersJoinTheFirst) {
   absl::StatusOr<ClusterLayout> plan =
-      PlanCluster({}, dir_, {.masters = 3, .port = 0, .chunk_bytes = 4096});
+      PlanCluster({}, dir_, {.masters = 3, .port = 0, .chunk_bytes = 4096, .closed = false});
   ASSERT_TRUE(plan.ok()) << plan.status();
   EXPECT_EQ(plan->Names(), "master1, master2, master3, cs1, cs2, cs3");
   const std::string first = plan->Find("master1")->address;
   EXPECT_EQ(plan->Find("master"), plan->Find("master1"));
-  EXPECT_EQ(plan->Find("master1")->options, (std::vector<std::string>{"--chunk-bytes", "4096"}));
+  EXPECT_EQ(plan->Find("master1")->options,
+            (std::vector<std::string>{"--chunk-bytes", "4096", "--closed=false"}));
   EXPECT_EQ(plan->Find("master3")->options,
-            (std::vector<std::string>{"--chunk-bytes", "4096", "--join", first}));
+            (std::vector<std::string>{"--chunk-bytes", "4096", "--closed=false", "--join", first}));
   EXPECT_EQ(plan->Masters(),
             first + "," + plan->Find("master2")->address + "," + plan->Find("master3")->address);
   EXPECT_TRUE(HasReason(PlanCluster({}, dir_, {.masters = 2}).status(), v1::INVALID));
@@ -112,7 +114,8 @@ TEST_F(ClusterDirectory, Plan_OneMaster_BecomesTheFirstOfThree) {
 }
 
 TEST_F(ClusterDirectory, Plan_MasterWasRemoved_ReplacementGetsNewDirectory) {
-  absl::StatusOr<ClusterLayout> plan = PlanCluster({}, dir_, {.masters = 3, .port = 0});
+  absl::StatusOr<ClusterLayout> plan =
+      PlanCluster({}, dir_, {.masters = 3, .port = 0, .closed = false});
   ASSERT_TRUE(plan.ok());
   std::filesystem::create_directories(dir_ + "/master1");
   std::ofstream(dir_ + "/master1/member") << "1\n";
@@ -145,7 +148,7 @@ TEST_F(ClusterDirectory, Plan_Closed_FirstMasterBootstrapsAndOthersAreInvited) {
 }
 
 TEST_F(ClusterDirectory, Plan_ClosedWhereAnOpenClusterIs_SaysHowToCloseIt) {
-  const absl::StatusOr<ClusterLayout> open = PlanCluster({}, dir_, {.port = 0});
+  const absl::StatusOr<ClusterLayout> open = PlanCluster({}, dir_, {.port = 0, .closed = false});
   ASSERT_TRUE(open.ok());
   EXPECT_FALSE(HasIdentities(*open));
   const absl::Status refused = PlanCluster(*open, dir_, {.closed = true}).status();

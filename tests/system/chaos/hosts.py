@@ -108,7 +108,7 @@ class Hosts(Questions):
         for name, address in zip(self.masters, addresses):
             self._add(name, "master", self.dir / name, address, [
                 programs / "appendfs-master", "--data-dir", self.dir / name,
-                "--listen", address, "--chunk-bytes", chunk_bytes,
+                "--listen", address, "--chunk-bytes", chunk_bytes, "--closed=false",
                 *([] if address == addresses[0] else ["--join", addresses[0]]),
             ])
         for name in self.servers:
@@ -147,6 +147,8 @@ class Hosts(Questions):
         """The first master begins a closed cluster, and invites the others. A server whose disks
         were lost joins again."""
         first = self.hosts[self.masters[0]]
+        for name in self.masters:
+            self.hosts[name].command.remove("--closed=false")
         first.command.append("--closed")
         self.start(first.name)
         local = environment(APPENDFS_MASTER=f"unix:{first.place}/admin.sock")

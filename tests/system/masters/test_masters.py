@@ -33,7 +33,7 @@ class Master:
             self.process = subprocess.Popen(
                 [
                     STAGE / "sbin" / "appendfs-master", "--data-dir", self.directory,
-                    "--listen", self.address, *more,
+                    "--listen", self.address, "--closed=false", *more,
                 ],
                 stderr=log, env=environment(),
             )

@@ -69,8 +69,7 @@ def replace_servers_under_a_writer(compose: Compose) -> str:
     return "".join(f"{number}\n" for number in range(1, count + 1))
 
 
-@pytest.mark.parametrize("mode", ["open", "closed"])
-def test_compose_keeps_all_lines_when_containers_are_replaced(compose: Compose, mode: str) -> None:
+def test_compose_keeps_all_lines_when_containers_are_replaced(compose: Compose) -> None:
     for command in (UP, AWAIT_MOUNT, APPEND):
         compose.run(command)
     date = compose.in_client("appendfs cat /a.log")
@@ -78,10 +77,7 @@ def test_compose_keeps_all_lines_when_containers_are_replaced(compose: Compose, 
     # Podman needs systemd to run health checks by itself.
     compose.podman.run("healthcheck", "run", compose.container("client"))
     compose.await_health()
-    assert any("chunkserver3" in compose.podman.fetch(f"localhost:940{n}/") for n in (1, 2, 3))
-    if mode == "closed":
-        assert "The cluster is closed" in compose.run(TASKS["require authentication"])
-        compose.await_health()
+    assert compose.admin("status")["closed"]
 
     numbers = replace_servers_under_a_writer(compose)
     compose.replace("client")

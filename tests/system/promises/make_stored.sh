@@ -38,7 +38,8 @@ archive() {
     -cJf "$out/$1.tar.xz" appendfs-compat/d
 }
 
-appendfs cluster start --dir "$dir" --chunkservers 3 --chunk-bytes 1M --port 23400 --mount "$mount" >/dev/null
+appendfs cluster start --dir "$dir" --closed=false --chunkservers 3 --chunk-bytes 1M --port 23400 \
+  --mount "$mount" >/dev/null
 cd "$mount"
 mkdir -p web/a/b 'with space' "$(printf 'b\344r')" quota trashy
 for i in $(seq 40); do echo "line $i of a small log" >>web/small.log; done

@@ -47,7 +47,8 @@ def main() -> None:
     settings = Path(MADE_IN, "archive.conf")
     write_archive_file(settings, bucket.settings())
     with bucket.running():
-        cluster = ReleaseCluster(mount_options=",offline", APPENDFS_ARCHIVE=str(settings))
+        cluster = ReleaseCluster("--closed=false", mount_options=",offline",
+                                 APPENDFS_ARCHIVE=str(settings))
         fill(cluster)
     for key, data in bucket.objects.items():
         path = cluster.dir / "bucket" / key

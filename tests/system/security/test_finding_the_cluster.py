@@ -81,7 +81,8 @@ def foreign_master(address: str, directory: Path) -> Iterator[Callable[..., str]
         env = environment(APPENDFS_IDENTITY="none", APPENDFS_MASTER=address)
         return str(run(APPENDFS, *arguments, env=env).stdout)
 
-    with daemon(MASTER, "--data-dir", directory, "--listen", address, env=environment()):
+    with daemon(MASTER, "--data-dir", directory, "--listen", address, "--closed=false",
+                env=environment()):
         wait_until(lambda: cli("admin", "identities"))
         yield cli
 
@@ -238,11 +239,11 @@ enrol first
 appendfs mkdir /in-first
 appendfs admin identities | grep 'operator  *first'
 
-start trial 9400
+start trial 9400 --closed=false
 test "$(appendfs ls / && echo empty)" = empty
 stop $!
 
-start second 9600 --closed
+start second 9600
 enrol second
 fails ls /
 appendfs --master files.example:9500 stat /in-first
@@ -251,7 +252,7 @@ appendfs --master admin.example:9600 admin identities | grep 'operator  *second'
 
 # A name that has led to a closed cluster is never used without authentication again.
 stop $first
-start trial 9500
+start trial 9500 --closed=false
 fails --master files.example:9500 ls /
 fails --master admin.example:9500 admin identities
 """

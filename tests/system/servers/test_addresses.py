@@ -23,7 +23,7 @@ def test_server_on_a_name_listens_at_all_its_addresses(tmp_path):
     port = free_port()
     master = with_hosts(
         hosts, STAGE / "sbin" / "appendfs-master", "--data-dir", tmp_path / "master",
-        "--listen", f"here:{port}",
+        "--listen", f"here:{port}", "--closed=false",
     )
     with daemon(*master, env=environment()):
         for address in "127.0.0.1", "::1":

@@ -87,7 +87,8 @@ def test_servers_find_each_other_at_their_default_addresses(tmp_path: Path, loop
     with contextlib.ExitStack() as servers:
         for name in ("appendfs-master", "appendfs-chunkserver"):
             servers.enter_context(
-                daemon(STAGE / "sbin" / name, "--data-dir", tmp_path / name, env=environment())
+                daemon(STAGE / "sbin" / name, "--data-dir", tmp_path / name,
+                       env=environment(APPENDFS_CLOSED="false"))
             )
         wait_until(lambda: http_port(f"{loopback}:9410").get("readyz")[0] == 200)
         # Not every /etc/hosts lists ::1 as localhost.

@@ -22,7 +22,7 @@ UNIT = STAGE / "lib" / "systemd" / "system" / "appendfs-master.service"
 
 def serving(data_dir, listen, **settings):
     return daemon(
-        MASTER, "--data-dir", data_dir, "--listen", listen, "--http", "none",
+        MASTER, "--data-dir", data_dir, "--listen", listen, "--http", "none", "--closed=false",
         env=environment(**settings), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
     )
 

@@ -59,7 +59,8 @@ def test_every_daemon_says_when_it_is_ready_and_when_it_stops(tmp_path):
     mountpoint = tmp_path / "mnt"
     mountpoint.mkdir()
     with notified(
-        tmp_path, sbin / "appendfs-master", "--data-dir", tmp_path / "master", "--listen", master
+        tmp_path, sbin / "appendfs-master", "--data-dir", tmp_path / "master", "--listen", master,
+        "--closed=false",
     ) as (master_process, from_master):
         told(from_master, "READY=1")
         with notified(

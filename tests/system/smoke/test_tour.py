@@ -21,7 +21,7 @@ def test_tour_prints_what_the_readme_shows(tmp_path: Path) -> None:
         f"cat <<'END'\n$ {command}\nEND\n{command}\n"
         for command in re.findall(r"^\$ (.*)", tour, re.MULTILINE)
     )
-    with contextlib.closing(Cluster(closed=False)) as cluster:
+    with contextlib.closing(Cluster(closed=None)) as cluster:
         (tmp_path / "build").mkdir()
         (tmp_path / "build" / "stage").symlink_to(STAGE)
         (tmp_path / "build" / "cluster").symlink_to(cluster.dir)

@@ -60,8 +60,6 @@ spec:
                 fieldRef: {fieldPath: metadata.namespace}
             - name: MASTERS
               value: {{ include "appendfs.masters" . }}
-            # Applies to a new cluster only. An existing cluster keeps its mode.
-            - {name: APPENDFS_DEFAULT_CLOSED, value: "true"}
             {{- with .Values.master.archiveSecret }}
             - {name: APPENDFS_ARCHIVE, value: /run/secrets/appendfs-archive/archive.conf}
             {{- end }}
