@@ -4,6 +4,7 @@
 #include <CLI/CLI.hpp>
 #include <iostream>
 #include <optional>
+#include <utility>
 
 #include "cli/admin/exports.h"
 #include "cli/admin/verbs.h"
@@ -23,11 +24,12 @@ namespace appendfs::cli {
 namespace {
 
 constexpr std::string_view kVariable = "APPENDFS_JOIN=";
+constexpr char kUnprivilegedUser[] = "65534:65534";
 
 struct InviteOptions {
   std::string role, lifetime = "1h", name;
   uint32_t uses = 1;
-  // The export of a guest. An omitted option means no restriction, but an empty value is an error.
+  // The export of a guest. An omitted option has a default, but an empty value is an error.
   std::optional<std::string> directory, rights, owner, read_as;
   bool per_host = false;
   std::optional<std::string> retire_after;
@@ -35,7 +37,7 @@ struct InviteOptions {
   bool HasExport() const { return directory || rights || owner || read_as; }
 };
 
-// Fills in the guest's export. Omitted options impose no restriction.
+// Fills in the guest's export.
 absl::Status SetExport(const InviteOptions& options, v1::InviteRequest& request) {
   // The directory may not exist yet, so ".." cannot be checked, and it would widen the grant.
   if (options.directory && HasDotDot(*options.directory))
@@ -50,13 +52,19 @@ absl::Status SetExport(const InviteOptions& options, v1::InviteRequest& request)
     request.set_retire_after_ms(static_cast<uint64_t>(time.count()));
   }
   v1::Export& terms = *request.mutable_export_();
-  APPENDFS_ASSIGN_OR_RETURN(const v1::Rights rights, ParseRights(options.rights.value_or("write")));
+  APPENDFS_ASSIGN_OR_RETURN(
+      const v1::Rights rights,
+      ParseRights(options.rights.value_or(options.per_host ? "append" : "write")));
   terms.set_rights(rights);
-  if (options.read_as) {
-    APPENDFS_ASSIGN_OR_RETURN(*terms.mutable_read_as(), ParseOwner(*options.read_as));
+  std::optional<std::string> owner = options.owner, read_as = options.read_as;
+  // The master checks modes for every reader. An owner alone would leave that to the reader's host.
+  if (rights == v1::RIGHTS_READ && !read_as)
+    read_as = std::exchange(owner, std::nullopt).value_or(kUnprivilegedUser);
+  if (read_as) {
+    APPENDFS_ASSIGN_OR_RETURN(*terms.mutable_read_as(), ParseOwner(*read_as));
   }
-  if (!options.owner) return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(*terms.mutable_owner(), ParseOwner(*options.owner));
+  if (!owner) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(*terms.mutable_owner(), ParseOwner(*owner));
   return absl::OkStatus();
 }
 
@@ -200,12 +208,13 @@ void AddInvite(CLI::App& admin, Context& context) {
   invite
       ->add_option("--rights", options->rights,
                    "Restrict a mount to read (read-only), append (also create and append) or write "
-                   "(everything)")
+                   "(everything). Default: append with --per-host, otherwise write")
       ->check(CLI::IsMember({"read", "append", "write"}));
   invite->add_option("--owner", options->owner,
                      "Map all users of a mount to this UID:GID, like all_squash in NFS");
-  invite->add_option("--read-as", options->read_as,
-                     "With --rights read: allow only what the modes allow this UID:GID");
+  invite->add_option(
+      "--read-as", options->read_as,
+      "With --rights read: allow only what the modes allow this UID:GID (default: 65534:65534)");
 }
 
 void AddInvites(CLI::App& admin, Context& context) {

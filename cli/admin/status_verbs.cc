@@ -74,7 +74,8 @@ Json ToJson(const v1::Problem& problem) {
   return {{"kind", problem.kind()},
           {"severity", severity == v1::Problem::CRITICAL   ? "critical"
                        : severity == v1::Problem::DEGRADED ? "degraded"
-                                                           : "unknown"},
+                       : problem.kind() == "unknown"       ? "unknown"
+                                                           : "notice"},
           {"server_id", problem.server_id() != 0 ? Json(problem.server_id()) : Json()},
           {"text", problem.text()},
           {"command", problem.command()}};

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/numbers.h"
 #include "common/protocol.h"
@@ -65,6 +66,19 @@ absl::StatusOr<v1::JoinAnswer::Change> CompareJoin(const KeyValueReader& tables,
   return invitation.per_host() ? v1::JoinAnswer::LOSS : v1::JoinAnswer::NO_LOSS;
 }
 
+// A host that has lost its identity, as in a restore, must not move to a new directory unasked: the
+// spooled lines of its open logs could not be delivered there.
+absl::Status CheckKeepsDirectory(const KeyValueReader& tables, const v1::InvitationRecord& token,
+                                 const std::string& name) {
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_withheld, IsNameWithheld(tables, token, name));
+  if (!is_withheld) return absl::OkStatus();
+  return MakeError(
+      v1::ENTRY_EXISTS,
+      StrCat("this token does not give the existing directory of ", name,
+             " to any host: create one with the same options and '--name ", name,
+             "' instead of --uses, or get a new directory with 'appendfs join --replace'"));
+}
+
 }  // namespace
 
 void Enrollment::Join(const v1::JoinCall& call, const std::string& address, Done done) {
@@ -105,17 +119,30 @@ void Enrollment::Join(const v1::JoinCall& call, const std::string& address, Done
   v1::JoinOp& join = *op.mutable_join();
   join.set_secret_hash(Sha256(call.secret()));
   join.set_public_key(call.public_key());
-  const absl::StatusOr<std::string> invited_name = CheckSecret(join);
-  if (!invited_name.ok()) return answer(invited_name.status());
-  join.set_name(invited_name->empty() ? call.name() : *invited_name);
+  const absl::StatusOr<v1::InvitationRecord> token = CheckSecret(join);
+  if (!token.ok()) return answer(token.status());
+  join.set_name(token->name().empty() ? call.name() : token->name());
   invitations_.Age();
-  log_.index().PrepareJoin(join);
+  if (const absl::Status named = ReserveName(*token, join); !named.ok()) return answer(named);
   const std::string reserved = join.free_name();
   log_.Propose(std::move(op), [this, reserved, answer = std::move(answer)](
                                   absl::StatusOr<v1::MetaResult> joined) mutable {
     log_.index().ReleaseName(reserved);
     answer(std::move(joined));
   });
+}
+
+absl::Status Enrollment::ReserveName(const v1::InvitationRecord& token, v1::JoinOp& join) {
+  const std::unique_ptr<KeyValueReader> tables = log_.Snapshot();
+  std::vector<std::string> skipped;  // they stay reserved, so that the index offers the next name
+  absl::StatusOr<bool> is_withheld;
+  do {
+    log_.index().PrepareJoin(join);
+    is_withheld = join.same_key() != 0 ? false : IsNameWithheld(*tables, token, join.free_name());
+    if (is_withheld.value_or(true)) skipped.push_back(join.free_name());
+  } while (is_withheld.value_or(false));
+  for (const std::string& name : skipped) log_.index().ReleaseName(name);
+  return is_withheld.status();
 }
 
 void Enrollment::OnJoined(const v1::MetaResult& joined, const std::string& address, Done done) {
@@ -173,6 +200,7 @@ absl::StatusOr<v1::JoinAnswer::Change> Enrollment::Preview(const v1::JoinCall& c
   const std::string hash = Sha256(call.secret());
   APPENDFS_ASSIGN_OR_RETURN(std::optional<v1::IdentityRecord> held,
                             FindIdentity(*tables, call.held_identity()));
+  const std::string earlier_name = held ? held->name() : call.held_name();
   if (held && held->ended()) held.reset();
   const bool is_own_token = held && held->secret_hash() == hash;
   if (is_own_token && HasJoinedAs(*held, call.held_name())) return v1::JoinAnswer::NOTHING;
@@ -181,9 +209,12 @@ absl::StatusOr<v1::JoinAnswer::Change> Enrollment::Preview(const v1::JoinCall& c
   APPENDFS_ASSIGN_OR_RETURN(const InvitationRecords invitations, ReadInvitations(*tables));
   for (const auto& [number, invitation] : invitations) {
     if (!Redeems(hash, invitation) || invitation.left_ms() <= passed_ms) continue;
-    if (!held) return v1::JoinAnswer::CHANGE_UNSPECIFIED;
-    return CompareJoin(*tables, *held, invitation,
-                       invitation.name().empty() ? call.held_name() : invitation.name());
+    if (held)
+      return CompareJoin(*tables, *held, invitation,
+                         invitation.name().empty() ? call.held_name() : invitation.name());
+    if (call.held_identity() != 0 && invitation.name().empty())
+      APPENDFS_RETURN_IF_ERROR(CheckKeepsDirectory(*tables, invitation, earlier_name));
+    return v1::JoinAnswer::CHANGE_UNSPECIFIED;
   }
   if (is_own_token) return v1::JoinAnswer::NOTHING;  // it may have prescribed the name
   return NoSuchInvitation();
@@ -191,13 +222,13 @@ absl::StatusOr<v1::JoinAnswer::Change> Enrollment::Preview(const v1::JoinCall& c
 
 // Checks the secret against a snapshot, so that guesses by unauthenticated peers cannot fill the
 // metadata log.
-absl::StatusOr<std::string> Enrollment::CheckSecret(const v1::JoinOp& join) {
+absl::StatusOr<v1::InvitationRecord> Enrollment::CheckSecret(const v1::JoinOp& join) {
   APPENDFS_ASSIGN_OR_RETURN(const InvitationRecords invitations, ReadInvitations(*log_.Snapshot()));
   log_.Refresh();  // the index must have the join that has just used up a token
   for (const auto& [number, invitation] : invitations)
-    if (Redeems(join.secret_hash(), invitation)) return invitation.name();
+    if (Redeems(join.secret_hash(), invitation)) return invitation;
   // A peer that lost the response retries, possibly after it has used up the token.
-  if (log_.index().FindSameKey(join) != 0) return std::string();
+  if (log_.index().FindSameKey(join) != 0) return v1::InvitationRecord();
   return NoSuchInvitation();
 }
 

@@ -35,8 +35,10 @@ class Enrollment {
   absl::StatusOr<v1::JoinAnswer::Change> Preview(const v1::JoinCall& call) const;
   void OnRefused(const std::string& caller, const absl::Status& why);
   void OnJoined(const v1::MetaResult& joined, const std::string& address, Done done);
-  // Returns the name that the join token prescribes, which may be empty.
-  absl::StatusOr<std::string> CheckSecret(const v1::JoinOp& join);
+  // Returns the join token's record, which is empty for a retry that has used the token up.
+  absl::StatusOr<v1::InvitationRecord> CheckSecret(const v1::JoinOp& join);
+  // Completes `join` with a name that the token may give, and reserves that in the index.
+  absl::Status ReserveName(const v1::InvitationRecord& token, v1::JoinOp& join);
   absl::StatusOr<v1::JoinAnswer> Sign(uint64_t number, const v1::IdentityRecord& identity) const;
 
   const IdentityContext& context_;

@@ -176,6 +176,9 @@ void Exports::Publish(const v1::Export& guest_export, Then then) {
       directory ? ParentOfHostDirectory(*tables, directory) : InodeId();
   if (!parent.ok()) return std::move(then)(parent.status());
   if (!*parent) return std::move(then)(Ready{directory, ""});
+  const absl::StatusOr<std::vector<v1::QuotaRecord>> policies = PoliciesFor(*tables, directory);
+  if (!policies.ok()) return std::move(then)(policies.status());
+  EnsureHostQuota(policies->front());
   v1::InviteRequest request;
   request.set_path(PathOf(*tables, guest_export));
   Announce(request, directory, std::move(then));
@@ -213,7 +216,19 @@ void Exports::AwaitCounted(Duration until, const v1::InviteRequest& request, Ino
                   });
 }
 
+void Exports::EnsureHostQuota(const v1::QuotaRecord& policy) {
+  if (!policy.host_directory() || !policy.only_rules()) return;
+  log_.Propose(DefaultHostQuota(policy), [](const absl::StatusOr<v1::MetaResult>& set) {
+    LOG_IF(WARNING, !set.ok()) << "cannot set a host's default quota: " << set.status().message();
+  });
+}
+
 void Exports::Tick() {
+  if (!has_checked_quotas_)
+    has_checked_quotas_ =
+        ForEachPolicy(*log_.Snapshot(), [this](uint64_t, const v1::QuotaRecord& policy) {
+          EnsureHostQuota(policy);
+        }).ok();
   if (!may_have_unused_ || context_.clock.Monotonic() - prepared_at_ < kReleaseUnusedAfter) return;
   may_have_unused_ = false;
   v1::MetaOp op;

@@ -33,16 +33,19 @@ class Exports {
   // chunkserver does not support guests; NOT_READY if the subtree is still being counted.
   void Prepare(const v1::InviteRequest& request, Then then);
   // Like the end of Prepare, for the directory of a host that has just joined with a per-host
-  // invitation. For any other export, runs `then` at once.
+  // invitation. Also gives it the default quota. For any other export, runs `then` at once.
   void Publish(const v1::Export& guest_export, Then then);
   void Change(const v1::ChangeExportRequest& request, const Requester& requester, Done done);
   // Releases exported directories that have no guest, because the invitation failed or a failover
   // interrupted it. Waits some minutes first, so that an operator's retry after NOT_READY does not
-  // have to count the subtree again.
+  // have to count the subtree again. The first call gives the default quota to the hosts that lack
+  // one, because an earlier release admitted them or a failover interrupted their join.
   void Tick();
 
  private:
   absl::Status CheckCluster() const;
+  // Proposes the default quota if `policy` is that of a host's directory without a quota.
+  void EnsureHostQuota(const v1::QuotaRecord& policy);
   // Returns the ancestors of `directory`. Any of them may have a new entry if the directory was
   // just created.
   absl::StatusOr<std::vector<InodeId>> Ancestors(InodeId directory) const;
@@ -55,6 +58,7 @@ class Exports {
   Executor& work_;
   Duration prepared_at_;         // time of the last call to `Prepare`
   bool may_have_unused_ = true;  // some exported directories may have no guest
+  bool has_checked_quotas_ = false;
 };
 
 }  // namespace appendfs

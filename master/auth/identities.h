@@ -81,6 +81,7 @@ class Identities {
   enum class Scope { kAll, kServers };
   absl::StatusOr<v1::ListIdentitiesResponse> List(Scope scope = Scope::kAll) const;
   size_t valid_count() const { return log_.index().valid_count(); }
+  IdentityIndex::UnsafeGuests unsafe_guests() const { return log_.index().unsafe_guests(); }
   // Revokes an identity. Waits a few seconds for all chunkservers to acknowledge the revocation.
   void Revoke(const v1::EndIdentityRequest& request, Requester requester,
               Done<v1::EndIdentityResponse> done);

@@ -1,14 +1,34 @@
 #include "master/auth/identity_index.h"
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "absl/hash/hash.h"
 #include "common/str_cat.h"
+#include "master/state/host_directories.h"
 #include "master/state/root_only.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
+namespace {
+
+void AddUnsafeGuests(const KeyValueReader& tables, const IdentityRecords& identities,
+                     IdentityIndex::UnsafeGuests& unsafe) {
+  for (const auto& [number, identity] : identities) {
+    const v1::Export& terms = identity.export_();
+    const bool reads_all = terms.rights() == v1::RIGHTS_READ && !terms.has_read_as();
+    if (identity.ended() || (!reads_all && !terms.has_owner())) continue;
+    const bool is_host =
+        ParentOfHostDirectory(tables, InodeId(terms.directory())).value_or(InodeId()) != InodeId();
+    if (is_host && terms.has_owner()) unsafe.hosts_with_owner.push_back(identity.name());
+    // A Kubernetes node reads a volume as its owner, and a host's logs are its own.
+    if (!is_host && !terms.has_owner()) unsafe.readers.push_back(identity.name());
+  }
+}
+
+}  // namespace
 
 void IdentityIndex::Contents::Add(uint64_t number, const v1::IdentityRecord& identity) {
   by_key[absl::HashOf(identity.public_key(), identity.secret_hash())] = number;
@@ -23,6 +43,7 @@ absl::Status IdentityIndex::Rebuild(const KeyValueReader& tables,
   Contents contents;
   APPENDFS_ASSIGN_OR_RETURN(contents.below, GetNumber(tables, layout::kNextIdentityKey));
   for (const auto& [number, identity] : identities) contents.Add(number, identity);
+  AddUnsafeGuests(tables, identities, contents.unsafe);
   absl::MutexLock lock(&mutex_);
   std::swap(contents_, contents);
   return absl::OkStatus();
@@ -37,8 +58,12 @@ absl::Status IdentityIndex::AddNew(const KeyValueReader& tables) {
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<uint64_t> numbers,
                             IdentityNumbersFrom(tables, first));
   APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords added, ReadIdentities(tables, numbers));
+  UnsafeGuests unsafe;
+  AddUnsafeGuests(tables, added, unsafe);
   absl::MutexLock lock(&mutex_);
   for (const auto& [number, identity] : added) contents_.Add(number, identity);
+  std::ranges::move(unsafe.readers, std::back_inserter(contents_.unsafe.readers));
+  std::ranges::move(unsafe.hosts_with_owner, std::back_inserter(contents_.unsafe.hosts_with_owner));
   contents_.below = first + numbers.size();
   return absl::OkStatus();
 }
@@ -67,6 +92,11 @@ std::vector<uint64_t> IdentityIndex::servers() const {
 std::vector<uint64_t> IdentityIndex::retiring() const {
   absl::MutexLock lock(&mutex_);
   return contents_.retiring;
+}
+
+IdentityIndex::UnsafeGuests IdentityIndex::unsafe_guests() const {
+  absl::MutexLock lock(&mutex_);
+  return contents_.unsafe;
 }
 
 absl::Status IdentityIndex::CheckNameIsFree(const std::string& name) const {

@@ -19,6 +19,12 @@ namespace appendfs {
 // Owned by IdentityLog, which updates it on one thread. Thread-safe.
 class IdentityIndex {
  public:
+  // The names of the valid guests with one of the unsafe terms that earlier releases recommended.
+  struct UnsafeGuests {
+    std::vector<std::string> readers;           // no modes are checked for them
+    std::vector<std::string> hosts_with_owner;  // all users of such a host share its logs
+  };
+
   // Replaces the index with `identities`, which are all those in `tables`.
   absl::Status Rebuild(const KeyValueReader& tables, const IdentityRecords& identities);
   // Adds the identities that have joined since the last update.
@@ -33,6 +39,7 @@ class IdentityIndex {
   std::vector<uint64_t> servers() const;
   // Returns the numbers of the valid hosts that retire by themselves.
   std::vector<uint64_t> retiring() const;
+  UnsafeGuests unsafe_guests() const;
   // Returns ENTRY_EXISTS if a valid identity has this name.
   absl::Status CheckNameIsFree(const std::string& name) const;
 
@@ -50,6 +57,7 @@ class IdentityIndex {
     absl::flat_hash_map<uint64_t, uint64_t> valid;  // the key floors, by identity
     absl::flat_hash_set<std::string> names;         // of valid identities
     std::vector<uint64_t> servers, retiring;
+    UnsafeGuests unsafe;
     absl::flat_hash_map<size_t, uint64_t> by_key;  // by the hash of the public key and the secret
     // Where the search for a free name continues. All hosts from one image may have the same name.
     absl::flat_hash_map<std::string, int> last_suffix;

@@ -17,6 +17,8 @@ struct Kind {
   std::string_view command;  // the arguments of a read-only appendfs command that shows more
 };
 
+// Leaves the health `ok`, so that a rolling upgrade that waits for that continues.
+inline constexpr v1::Problem::Severity kNotice = v1::Problem::SEVERITY_UNSPECIFIED;
 inline constexpr v1::Problem::Severity kDegraded = v1::Problem::DEGRADED;
 inline constexpr v1::Problem::Severity kCritical = v1::Problem::CRITICAL;
 
@@ -70,6 +72,7 @@ inline constexpr Kind kMasterDamaged{"master-damaged", kDegraded, "admin masters
 inline constexpr Kind kMetadataRestored{"metadata-restored", kDegraded, "admin restored"};
 
 inline constexpr Kind kCredentials{"credentials", kDegraded, "admin events -n 20"};
+inline constexpr Kind kUnsafeGuests{"unsafe-guests", kNotice, "admin identities"};
 inline constexpr Kind kQuotaUsedUp{"quota-used-up", kDegraded, "quota ls"};
 inline constexpr Kind kSpoolsStuck{"spools-stuck", kDegraded, "admin sessions --undelivered"};
 inline constexpr Kind kSpoolsSilent{"spools-silent", kDegraded, "admin sessions --undelivered"};

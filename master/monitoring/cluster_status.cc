@@ -4,7 +4,9 @@
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "absl/strings/str_join.h"
 #include "common/str_cat.h"
 #include "common/version.h"
 #include "master/activity/activity_monitor.h"
@@ -112,6 +114,17 @@ void AdviseInvitingServers(const LeaderContext& context, const v1::ListIdentitie
   }
 }
 
+void AddUnsafeGuestsProblem(std::vector<std::string> names, std::string_view what,
+                            std::string_view remedy, v1::GetStatusResponse& status) {
+  constexpr size_t kMaxNamed = 10;
+  if (names.empty()) return;
+  const size_t more = names.size() - std::min(names.size(), kMaxNamed);
+  names.resize(names.size() - more);
+  problems::Add(status, problems::kUnsafeGuests,
+                StrCat(what, " (", absl::StrJoin(names, ", "),
+                       more == 0 ? "" : StrCat(" and ", more, " more"), "): ", remedy));
+}
+
 absl::Status AddSecurity(const LeaderContext& context, v1::GetStatusResponse& status) {
   if (!context.identities || context.identities->state_number() == 0) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const v1::ListIdentitiesResponse list,
@@ -122,6 +135,15 @@ absl::Status AddSecurity(const LeaderContext& context, v1::GetStatusResponse& st
   status.set_open_programs(static_cast<uint32_t>(list.open_size()));
   for (std::string& warning : context.identities->Warnings())
     problems::Add(status, problems::kCredentials, std::move(warning));
+  auto [readers, hosts_with_owner] = context.identities->unsafe_guests();
+  AddUnsafeGuestsProblem(
+      std::move(readers), "some readers can read private files, whatever their modes",
+      "revoke each with 'appendfs admin identities rm NAME', and invite it again", status);
+  AddUnsafeGuestsProblem(std::move(hosts_with_owner),
+                         "on some hosts, every user can read and rename all logs",
+                         "run 'appendfs admin identities change NAME --owner none', and give each "
+                         "service its directory with chown",
+                         status);
   return absl::OkStatus();
 }
 

@@ -13,6 +13,8 @@
 #include "master/services/change_rule.h"
 #include "master/services/reply.h"
 #include "master/services/services.h"
+#include "master/state/directory_policy.h"
+#include "master/state/host_directories.h"
 #include "master/state/quota_list.h"
 #include "master/state/reads.h"
 #include "proto/quota.grpc.pb.h"
@@ -77,6 +79,13 @@ class QuotaService final : public v1::Quotas::CallbackService {
       APPENDFS_RETURN_IF_ERROR(CheckQuotaRemovesNothing(context_.log.Snapshot(), inode,
                                                         request.max_bytes(), std::move(options),
                                                         [&call] { return call.IsCancelled(); }));
+    }
+    if (request.remove()) {
+      // A host returns to its default quota, which the next leader would otherwise set again.
+      APPENDFS_ASSIGN_OR_RETURN(const auto policies, PoliciesFor(*context_.log.Snapshot(), inode));
+      for (const v1::QuotaRecord& policy : policies)
+        if (policy.host_directory() && InodeId(policy.directory()) == inode)
+          return DefaultHostQuota(policy);
     }
     v1::MetaOp op;
     v1::SetQuotaOp& set = *op.mutable_set_quota();

@@ -30,7 +30,9 @@ absl::Status CheckNoGuests(const KeyValueReader& tables, const v1::InodeRecord& 
 inline absl::Status CheckReadAs(const v1::Export& guest) {
   if (!guest.has_read_as() || (guest.rights() == v1::RIGHTS_READ && !guest.has_owner()))
     return absl::OkStatus();
-  return MakeError(v1::INVALID, "--read-as needs --rights read, and excludes --owner");
+  return MakeError(v1::INVALID,
+                   "--read-as needs --rights read, and excludes --owner: to give a reader other "
+                   "terms, revoke it and invite it again");
 }
 
 }  // namespace appendfs

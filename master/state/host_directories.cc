@@ -1,6 +1,7 @@
 #include "master/state/host_directories.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "master/state/directory_policy.h"
@@ -13,6 +14,8 @@ namespace {
 
 // Bounds one step of an expiry scan. A tree with more empty directories stays.
 constexpr uint32_t kMaxEmptyDirectories = 10'000;
+// Keeps one host from filling the masters' disks with empty files, which no size limit counts.
+constexpr uint64_t kDefaultHostFiles = 1'000'000;
 
 bool IsOfRetiredHost(const v1::QuotaRecord& policy) {
   return policy.host_directory() && !policy.exported();
@@ -35,6 +38,27 @@ absl::StatusOr<bool> BelongsToRetiredHost(const KeyValueReader& tables, InodeId 
     directory = InodeId(record.attributes().parent());
   }
   return false;
+}
+
+absl::StatusOr<bool> IsNameWithheld(const KeyValueReader& tables, const v1::InvitationRecord& token,
+                                    const std::string& name) {
+  if (!token.per_host() || token.name() == name) return false;
+  APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::DentryRecord> entry,
+                            FindDentry(tables, InodeId(token.export_().directory()), name));
+  if (!entry || entry->type() != v1::DIRECTORY) return false;
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory,
+                            GetDirectory(tables, InodeId(entry->inode())));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, directory));
+  return IsOfRetiredHost(policy) && (token.retire_after_ms() == 0 || !policy.host_has_left());
+}
+
+v1::MetaOp DefaultHostQuota(const v1::QuotaRecord& policy) {
+  v1::MetaOp op;
+  op.mutable_set_quota()->set_inode(policy.directory());
+  op.mutable_set_quota()->set_max_bytes(0);
+  // A host that has many files already must be able to continue.
+  op.mutable_set_quota()->set_max_files(std::max(kDefaultHostFiles, 2 * policy.used_files()));
+  return op;
 }
 
 absl::StatusOr<EmptiedHostDirectory> ListEmptiedHostDirectory(const KeyValueReader& tables,

@@ -19,6 +19,16 @@ absl::StatusOr<InodeId> ParentOfHostDirectory(const KeyValueReader& tables, Inod
 // Returns true if `directory` is, or is below, the directory of a retired host.
 absl::StatusOr<bool> BelongsToRetiredHost(const KeyValueReader& tables, InodeId directory);
 
+// Returns true if `name` would give a host of `token` the directory of an earlier host, which may
+// hold private logs. A token passes such a directory on only if it has that name, or if it retires
+// its hosts and the earlier host has retired by itself.
+absl::StatusOr<bool> IsNameWithheld(const KeyValueReader& tables, const v1::InvitationRecord& token,
+                                    const std::string& name);
+
+// Returns the operation that gives a host's directory the quota that it has unless an operator sets
+// another. The leader proposes it, because masters of different releases apply the same log.
+v1::MetaOp DefaultHostQuota(const v1::QuotaRecord& policy);
+
 struct EmptyDirectory {
   InodeId parent, inode;
   std::string name;

@@ -21,6 +21,11 @@ def invite_hosts(cluster: Cluster, directory: str = TOP, uses: int = 10, *more: 
     return str(cluster.cli(*words).stdout)
 
 
+def invite_by_name(cluster: Cluster, name: str, directory: str = TOP) -> str:
+    """Returns the token that gives a host an existing directory."""
+    return invite_hosts(cluster, directory, 1, "--name", name)
+
+
 def problems(cluster: Cluster, kind: str) -> str:
     return "\n".join(one["text"] for one in cluster.admin_status()["problems"]
                      if one["kind"] == kind)

@@ -8,7 +8,7 @@ import pytest
 
 from cluster import PATIENCE, Cluster
 from harness.admin import events, wait_ok
-from harness.joined_host import JoinedHost, invite, invite_hosts, problems
+from harness.joined_host import JoinedHost, invite, invite_by_name, invite_hosts, problems
 from harness.logs import APPEND
 from harness.processes import kill_mount
 from operations.scrape import metrics
@@ -48,7 +48,7 @@ def test_host_that_a_ca_rotation_locks_out_is_named(
     if options == ("--yes",):
         cluster.cli("admin", "sessions", "dismiss", "--all")
         wait_ok(cluster)
-    host.join(invite_hosts(cluster))
+    host.join(invite_by_name(cluster, "asleep"))
     assert host.record()["directory"] == "/hosts/asleep"
     wait_ok(cluster)
 

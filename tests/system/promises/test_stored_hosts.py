@@ -8,6 +8,7 @@ import pytest
 
 from cluster import PATIENCE
 from harness.fleet import WWW_DATA, Fleet
+from harness.joined_host import problems
 from harness.logger_mount import logger_mount
 from harness.logs import contents
 from promises.make_stored_hosts import (
@@ -27,6 +28,8 @@ pytestmark = pytest.mark.several_masters
 def test_hosts_keep_their_directories_and_lines(stored: Path) -> None:
     with private_network(), contextlib.closing(StoredCluster(stored, MADE_AT)) as cluster:
         wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
+        assert all(name in problems(cluster, "unsafe-guests") for name in (KILLED, STOPPED))
+        wait_until(lambda: [one["max_files"] for one in cluster.json("quota", "ls")] == [10**6] * 3)
         ends = {KILLED: WRITTEN, STOPPED: DELIVERED, RETIRED: DELIVERED}
         for name in KILLED, STOPPED:
             with logger_mount(cluster, name, identity=name, options="local_lock") as host:
@@ -38,6 +41,7 @@ def test_hosts_keep_their_directories_and_lines(stored: Path) -> None:
                 log_lines(host, ends[name] + 1, ends[name] + 2)
                 cluster.cli("umount", "--wait", "1m", host.point)
             ends[name] += 2
+        assert not problems(cluster, "unsafe-guests")
 
         for name, end in ends.items():
             log = cluster.m / "hosts" / name / "app.log"

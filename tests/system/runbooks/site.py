@@ -84,8 +84,8 @@ class Site:
 
         wait_until(has_text, PATIENCE, f"'{command}' prints '{text}'")
 
-    def enrol_hosts(self) -> None:
-        self.type(Runbook("install", "Mount the filesystem").script)
+    def enrol_hosts_again(self) -> None:
+        self.type(Runbook("backup-restore", "Restore from a backup").blocks[-1])
 
     def add_chunkserver(self) -> None:
         self.machines.start("s4")

@@ -92,7 +92,7 @@ def test_restore_after_the_loss_of(site: Site, lost: str) -> None:
     site.on(MASTERS, f"{STOP}; {ERASE}")
     destroyed: set[str] = set()
     if lost == "masters":
-        restore, enrol = Runbook("backup-restore", "Restore from a backup").blocks
+        restore, enrol, _ = Runbook("backup-restore", "Restore from a backup").blocks
         site.type(restore.replace(restore.splitlines()[1], runbook.script) + enrol)
     else:
         site.on(SERVERS, f"systemctl stop appendfs-chunkserver; rm -r {SERVER_DATA}")
@@ -100,7 +100,7 @@ def test_restore_after_the_loss_of(site: Site, lost: str) -> None:
         site.on("m1", f"rm /etc/appendfs/appendfs-master.conf; {runbook.script}")
         site.type("\n".join(line for line in Runbook("install", "Start the cluster").lines
                             if "invite master" not in line))
-    site.enrol_hosts()
+    site.enrol_hosts_again()
     site.type(RESUME)
     site.on(WEBS, "systemctl is-active app")
     site.await_logging()

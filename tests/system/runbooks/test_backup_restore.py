@@ -27,7 +27,6 @@ def test_back_up_verify_and_restore(site: Site, unmounts: bool, rotates: bool) -
     if unmounts:
         site.unmount()
     site.type(runbook.script)
-    site.enrol_hosts()
     site.on(WEBS, "systemctl start app" if unmounts else "systemctl is-active app")
     for rule in "rotate", "expire":
         site.type(f"{runbook.quoted(f'appendfs {rule}')} {runbook.quoted('--resume')}")

@@ -170,7 +170,9 @@ def test_rights_that_shrink_hold_for_open_files(shared: Cluster) -> None:
 
 
 def test_rights_that_grow_are_heard_of_by_a_mount(shared: Cluster) -> None:
-    with guest(shared, "grows", "read") as point:
+    invite(shared, "grows", "--directory", "/web", "--owner", f"{OWNER}:{OWNER}")
+    shared.cli("admin", "identities", "change", "grows", "--rights", "read")
+    with shared.mounted(name="grows") as point:
         fill(shared.m / "web")
         with fails_with(errno.EROFS):
             (point / "new").write_text("new\n")

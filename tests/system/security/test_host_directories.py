@@ -9,7 +9,7 @@ import pytest
 
 from cluster import APPENDFS, PATIENCE, Cluster, environment
 from harness.fleet import WWW_DATA
-from harness.joined_host import JoinedHost, invite, invite_hosts
+from harness.joined_host import JoinedHost, invite, invite_by_name, invite_hosts
 from tools import daemon, fails_with, wait_until
 
 
@@ -49,7 +49,7 @@ def test_tail_follows_hosts_that_join_later(cluster: Cluster) -> None:
         wait_until(lambda: "==> /tailed/late/app.log <==\ntwo\n" in output.read_text())
 
 
-def test_directory_passes_only_from_a_retired_host(cluster: Cluster) -> None:
+def test_directory_of_a_revoked_host_passes_only_by_name(cluster: Cluster) -> None:
     token = invite_hosts(cluster, "/twins")
     first, second, third = (JoinedHost(cluster, "twin", f"twin{n}") for n in range(3))
     for host in first, second:
@@ -62,7 +62,10 @@ def test_directory_passes_only_from_a_retired_host(cluster: Cluster) -> None:
     assert first.record()["host_state"] == "stopped"
     cluster.cli("admin", "identities", "rm", str(first.record()["number"]))
     assert first.record()["host_state"] == "retired"
-    third.start(token).log("again\n")
+    stranger = JoinedHost(cluster, "twin", "stranger")
+    assert stranger.join(token)["name"] == "twin-3"
+    assert stranger.cli("ls", "/").stdout == ""
+    third.start(invite_by_name(cluster, "twin", "/twins")).log("again\n")
     assert third.record()["host_state"] == "running"
     assert (third.point / "app.log").read_text() == "host-twin0\nagain\n"
     third.run_hook()
@@ -91,6 +94,33 @@ def test_name_that_a_numbered_identity_has_is_ambiguous(cluster: Cluster) -> Non
         JoinedHost(cluster, name, f"db-disk{number}").join(token)
     refused = cluster.cli("admin", "identities", "rm", "db-2", check=False)
     assert refused.returncode and "db-2-2" in refused.stderr
+
+
+def test_per_host_means_append(cluster: Cluster) -> None:
+    hosts = ("admin", "invite", "mount", "--directory", "/default", "--per-host")
+    assert cluster.json(*hosts)["rights"] == "append"
+    assert cluster.json(*hosts, "--rights", "write")["rights"] == "write"
+
+
+def test_host_may_have_a_million_files(make_cluster: Callable[..., Cluster]) -> None:
+    def limits() -> dict[str, tuple[int, int]]:
+        return {one["path"]: (one["max_files"], one["max_bytes"])
+                for one in cluster.json("quota", "ls")}
+
+    cluster = make_cluster(mounts=0)
+    token = invite_hosts(cluster)
+    cluster.cli("mkdir", "/hosts/prepared")
+    cluster.cli("quota", "set", "/hosts/prepared", "--files", "5")
+    for name in "default", "prepared", "sized", "unlimited", "reset":
+        JoinedHost(cluster, name).join(token)
+    cluster.cli("quota", "set", "/hosts/sized", "--bytes", "1G")
+    cluster.cli("quota", "set", "/hosts/unlimited", "--files", "none")
+    cluster.cli("quota", "set", "/hosts/reset", "--files", "7", "--bytes", "1G")
+    cluster.cli("quota", "rm", "/hosts/reset")
+    assert limits() == {
+        "/hosts/default": (10**6, 0), "/hosts/prepared": (5, 0), "/hosts/sized": (10**6, 1 << 30),
+        "/hosts/unlimited": (0, 0), "/hosts/reset": (10**6, 0),
+    }
 
 
 def test_per_host_needs_a_directory(cluster: Cluster) -> None:

@@ -45,6 +45,21 @@ def test_successor_of_a_stopped_host_gets_its_name(cluster: Cluster, token: str)
     assert cluster.cli("cat", "/hosts/reused/app.log").stdout == "first\nsecond\n"
 
 
+def test_directory_passes_on_only_if_token_and_host_retire(cluster: Cluster, token: str) -> None:
+    lasting = invite_hosts(cluster)
+    retired = new_host(cluster, "left", token)
+    retired.log("line\n")
+    retired.run_hook()
+    await_state(retired, "retired")
+    assert JoinedHost(cluster, "left").join(lasting)["name"] == "left-2"
+
+    revoked = new_host(cluster, "revoked", lasting)
+    revoked.log("line\n")
+    revoked.run_hook()
+    cluster.cli("admin", "identities", "rm", "revoked")
+    assert JoinedHost(cluster, "revoked").join(token)["name"] == "revoked-2"
+
+
 @pytest.mark.slow
 def test_silent_host_retires_only_after_its_dismissal(cluster: Cluster, token: str) -> None:
     lost = new_host(cluster, "lost", token)

@@ -11,6 +11,7 @@ import pytest
 
 from cluster import APPENDFS, STAGE, Cluster, environment
 from harness.guests import invite
+from harness.joined_host import problems
 from harness.logs import rotate
 from tools import bash, daemon, fails_with, run, wait_until
 
@@ -126,3 +127,27 @@ def test_only_a_reader_without_an_owner_has_it(cluster: Cluster, options: str) -
     done = cluster.cli("admin", "invite", "mount", "--directory", "/hosts", *options.split(),
                        "--read-as", "1:4", check=False)
     assert done.returncode != 0 and "--read-as" in done.stderr and done.stdout == ""
+
+
+@pytest.mark.parametrize("name, options, readable", [
+    ("default", [], ["/web1/app.log"]),
+    ("owner", ["--owner", "1:4"], READABLE),
+])
+def test_every_reader_has_a_user(cluster: Cluster, laptop: dict[str, str], name: str,
+                                 options: list[str], readable: list[str]) -> None:
+    invite(cluster, name, "--directory", "/hosts", "--rights", "read", *options)
+    found = run(APPENDFS, "grep", "-rl", "line", "/web1", check=False,
+                env=laptop | cluster.identity(name))
+    assert found.stdout.split() == readable
+    assert not problems(cluster, "unsafe-guests")
+
+
+def test_status_names_a_reader_without_a_user(cluster: Cluster) -> None:
+    """It has the terms that `--rights read` gave in release 0.6.0."""
+    invite(cluster, "unchecked", "--directory", "/hosts")
+    cluster.cli("admin", "identities", "change", "unchecked", "--rights", "read")
+    assert "(unchecked)" in problems(cluster, "unsafe-guests")
+    status = cluster.admin_status()
+    assert (status["health"], status["problems"][0]["severity"]) == ("ok", "notice")
+    cluster.cli("admin", "identities", "rm", "unchecked")
+    assert not problems(cluster, "unsafe-guests")

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster import PATIENCE, Cluster
-from harness.joined_host import JoinedHost, invite, invite_hosts
+from harness.joined_host import JoinedHost, invite, invite_by_name, invite_hosts
 from harness.logs import opened
 from tools import wait_until
 
@@ -27,8 +27,12 @@ def test_revoked_host_joins_anew(cluster: Cluster) -> None:
     host, token = JoinedHost(cluster, "revoked"), invite_hosts(cluster)
     host.join(token)
     cluster.cli("admin", "identities", "rm", "revoked")
-    again = host.join(token)
+    refused = host.cli("join", input=token, check=False)
+    assert refused.returncode and "--name revoked" in refused.stderr, refused
+    again = host.join(invite_by_name(cluster, "revoked"))
     assert (again["changed"], again["name"]) == (True, "revoked")
+    cluster.cli("admin", "identities", "rm", str(host.record()["number"]))
+    assert host.join(token, "--replace")["name"] == "revoked-2"
 
 
 def test_token_with_a_name_can_be_repeated(cluster: Cluster) -> None:
@@ -40,7 +44,9 @@ def test_revoked_hosts_of_one_name_keep_their_directories(cluster: Cluster) -> N
     token, hosts = invite_hosts(cluster), [JoinedHost(cluster, "twin", f"twin{n}") for n in (1, 2)]
     for host, name in [(host, host.join(token)["name"]) for host in hosts]:
         cluster.cli("admin", "identities", "rm", host.record(name)["number"])
-    assert [host.join(token)["name"] for host in reversed(hosts)] == ["twin-2", "twin"]
+    for host, name in zip(hosts, ("twin", "twin-2")):
+        assert f"'--name {name}'" in host.cli("join", input=token, check=False).stderr
+        assert host.join(invite_by_name(cluster, name))["name"] == name
     assert not any(host.join(token)["changed"] for host in hosts)
 
 

@@ -184,7 +184,7 @@ def quota(trial: Trial) -> None:
         cluster.cli("append", ballast, input="ballast\n")
         cluster.cli("seal", ballast)  # the master counts only chunks that are at rest
         cluster.cli("quota", "set", trial.path, "--bytes", "1")
-        wait_until(lambda: cluster.json("quota", "ls")[0]["used_bytes"])
+        wait_until(lambda: cluster.json("quota", "get", trial.path)[0]["used_bytes"])
         yield
         cluster.cli("quota", "rm", trial.path)
         cluster.cli("rm", ballast)

@@ -95,7 +95,7 @@ def restore(trial: Trial) -> None:
     shutil.rmtree(saved)
     backup.unlink()
     for host in trial.connected:
-        host.join()
+        host.join(is_locked_out=True)
         host.start_service()
         host.await_lines()
     trial.check_lines()

@@ -35,10 +35,12 @@ class Site(Hosts):
     def invite(self, *terms: str) -> str:
         return wait_until(lambda: self.cli("admin", "invite", *terms).stdout.strip(), PATIENCE)
 
+    def invite_host(self, *terms: str) -> str:
+        return self.invite("mount", "--directory", TOP, "--per-host", *terms, *self.token_options)
+
     @functools.cached_property
     def group_token(self) -> str:
-        return self.invite("mount", "--directory", TOP, "--per-host", "--rights", "append",
-                           "--uses", "100", *self.token_options)
+        return self.invite_host("--uses", "100")
 
     def await_masters(self) -> None:
         wait_until(lambda: self.all_masters_vote(3) and self.leader(), PATIENCE, "3 masters vote")

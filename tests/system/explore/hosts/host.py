@@ -56,10 +56,13 @@ class Host:
         return run(*self._enter, APPENDFS, *arguments, env=self._environment, check=False,
                    timeout=2 * PATIENCE, **options)
 
-    def join(self) -> None:
+    def join(self, is_locked_out: bool = False) -> None:
+        """A host that is locked out gets its directory back with a token that names it."""
         rights = ("--rights", "append") if self.name in GUESTS else ()
         site = self._site
         token = site.group_token if self.has_own_directory else site.invite("mount", *rights)
+        if is_locked_out and self.has_own_directory:
+            token = site.invite_host("--name", self.identity)
         result = self.cli("join", "--json", input=token)
         assert result.returncode == 0, f"{self.name} cannot join: {result.stderr}"
         self.identity, self.is_revoked = json.loads(result.stdout)["name"], False

@@ -19,7 +19,7 @@ def bring_back(trial: Trial, host: Host) -> None:
     host.reconnect()
     if host.is_revoked:
         host.cut_power()
-        host.join()
+        host.join(is_locked_out=True)
     if not host.is_running:
         host.boot()
     host.standing = Standing.CONNECTED
