@@ -99,6 +99,7 @@
 // catch these (tools/dev/sim.sh).
 #define APPENDFS_PLANTED_IN_DRIVERS(X) \
   X(kAnswerUnagreed, 0, "acknowledge a change before a quorum of masters has it") \
+  X(kKeepStaleTimes, 0, "keep the append times of a copy from an abandoned recovery") \
   X(kDropQueuedRecovery, 0, "never start a recovery that was queued for the background") \
   X(kFailInDoubt, 0, "report failure for a change that the next leader may have") \
   X(kRefuseInDoubt, 0, "report refusal of a change that the next leader may have") \

@@ -168,7 +168,7 @@ absl::StatusOr<uint32_t> ReplicaReconciler::ConformPresent(const ConformCommand&
   absl::StatusOr<TimeIndex> times = TimeIndex();
   if (held != command.length || state.mtime_ns != command.mtime_ns)
     times = FetchTimes(command.Source(), first);
-  if (times.ok() && times->length() > 0 &&
+  if (times.ok() && times->length() > 0 && !PLANTED(kKeepStaleTimes) &&
       TimesConflict(store_.ReadTimeIndex(handle).value_or(TimeIndex()), *times)) {
     LOG(WARNING) << "chunk=" << handle << " epoch=" << command.epoch
                  << " has other append times than the other replicas; replacing it with a new copy";

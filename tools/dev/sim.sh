@@ -4,6 +4,7 @@
 # unit test that must fail by it.
 PLANTED_IN_DRIVERS=(
   'kAnswerUnagreed tests/master/raft/consensus_test Masters.Majority_Gone_*'
+  'kKeepStaleTimes tests/chunkserver/engine/chunkserver_engine_test AgreedBytes/StaleCopyTest.*'
   'kDropQueuedRecovery tests/master/chunks/master_chunk_manager_test ManagerQueueTest.AllRestarted_*'
   'kFailInDoubt tests/master/master_metadata_test GroupMetaLogTest.Deposed_ForgetsWhatIsInDoubt*'
   'kRefuseInDoubt tests/master/master_metadata_test GroupMetaLogTest.Deposed_ForgetsWhatIsInDoubt*'
