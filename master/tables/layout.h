@@ -94,6 +94,8 @@
 //   late.LO          LateRangesRecord: what was noted while the file at the offset O was current
 //   dormant          empty: there has been a row of the next kind
 //   dormant.LC       DormantRecord: the last batches of the client C in the log L
+//   merged.H         MergeChunksOp with only `parts`: the chunks that were merged into chunk H, and
+//                    may still be kept as garbage
 //   incarnation.N    IncarnationRecord; N is a binary number, as in other keys. Absent for
 //                    incarnations of releases before wire version 8
 //   quarantine_clock number: see NoteQuarantineOp; absent: 0

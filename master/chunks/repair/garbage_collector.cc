@@ -16,7 +16,8 @@ void GarbageCollector::Add(ChunkHandle handle, const std::vector<ServerId>& serv
   auto [at, is_new] = chunks_.try_emplace(handle);
   Garbage& garbage = at->second;
   garbage.logged |= logged;
-  if (is_new && keep_until != Duration::zero()) {
+  const bool keeps = keep_until != Duration::zero();
+  if (is_new ? keeps : garbage.delayed && logged && !keeps) {
     garbage.delayed = true;
     delayed_.emplace(keep_until, handle);
   }
@@ -39,7 +40,9 @@ std::vector<GarbageCollector::Delete> GarbageCollector::TakeDue(
     Duration now, absl::FunctionRef<bool(ServerId)> alive) {
   for (; !delayed_.empty() && delayed_.begin()->first <= now; delayed_.erase(delayed_.begin())) {
     const ChunkHandle handle = delayed_.begin()->second;
-    Garbage& garbage = chunks_.at(handle);
+    const auto found = chunks_.find(handle);
+    if (found == chunks_.end() || !found->second.delayed) continue;  // its time was ended early
+    Garbage& garbage = found->second;
     garbage.delayed = false;
     for (ServerId server : garbage.servers) servers_[server].waiting.insert(handle);
     FinishIfNowhere(handle);

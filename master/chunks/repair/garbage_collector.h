@@ -24,7 +24,8 @@ class GarbageCollector {
   };
 
   // Adds a chunk, or more servers to a chunk that was added before. `logged` means that it is in
-  // the garbage table. Nothing is deleted before `keep_until`, which only the first call sets.
+  // the garbage table. Nothing is deleted before `keep_until`. A later call can only end that
+  // time, if the garbage table no longer has it.
   void Add(ChunkHandle handle, const std::vector<ServerId>& servers, bool logged,
            Duration keep_until = {});
   bool Contains(ChunkHandle handle) const { return chunks_.contains(handle); }

@@ -5,7 +5,9 @@
 // Nothing else requires consecutive indices.
 
 #include <set>
+#include <string>
 
+#include "absl/functional/function_ref.h"
 #include "common/planted.h"
 #include "common/util/crc32c.h"
 #include "master/state/chunk_objects.h"
@@ -51,7 +53,35 @@ absl::StatusOr<std::vector<v1::ChunkRecord>> GetParts(const KeyValueReader& tabl
   return parts;
 }
 
+std::string MergedPartsKey(ChunkHandle handle) { return "merged." + layout::IdKey(handle); }
+
+// Deletes the list of the chunks that were merged into `handle`, and visits those that are kept.
+absl::Status TakeMergedParts(KeyValueTransaction& tables, ChunkHandle handle,
+                             absl::FunctionRef<void(ChunkHandle, v1::GarbageRecord)> visit) {
+  const std::string key = MergedPartsKey(handle);
+  APPENDFS_ASSIGN_OR_RETURN(const auto merge,
+                            GetRecord<v1::MergeChunksOp>(tables, Table::kMeta, key));
+  if (!merge) return absl::OkStatus();
+  tables.Delete(Table::kMeta, key);
+  for (const uint64_t number : merge->parts()) {
+    const ChunkHandle part(number);
+    APPENDFS_ASSIGN_OR_RETURN(
+        auto garbage, GetRecord<v1::GarbageRecord>(tables, Table::kGarbage, layout::IdKey(part)));
+    if (garbage) visit(part, *std::move(garbage));
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
+
+absl::Status DiscardMergedParts(Operation& operation, ChunkHandle handle) {
+  return TakeMergedParts(
+      operation.tables, handle, [&](ChunkHandle part, v1::GarbageRecord garbage) {
+        garbage.clear_keep_until_ns();
+        PutRecord(operation.tables, Table::kGarbage, layout::IdKey(part), garbage);
+        operation.result.add_garbage(part.value());
+      });
+}
 
 absl::Status ApplyMergeChunks(const v1::MergeChunksOp& request, Operation& operation) {
   KeyValueTransaction& tables = operation.tables;
@@ -75,6 +105,7 @@ absl::Status ApplyMergeChunks(const v1::MergeChunksOp& request, Operation& opera
   chunk.set_epoch(1);
   chunk.set_state(v1::SEALED);
   for (uint64_t member : request.members()) chunk.add_replicas()->set_server_id(member);
+  v1::MergeChunksOp kept;
   for (const v1::ChunkRecord& part : parts) {
     const v1::Chunk& merged = part.chunk();
     // The merged chunk takes the objects over, so that no catalogue has less than the previous one.
@@ -84,7 +115,12 @@ absl::Status ApplyMergeChunks(const v1::MergeChunksOp& request, Operation& opera
     chunk.set_length(chunk.length() + merged.length());
     record.set_mtime_ns(std::max(record.mtime_ns(), part.mtime_ns()));
     DiscardChunk(operation, merged, request.keep_parts_ns());
+    kept.add_parts(merged.handle());
+    APPENDFS_RETURN_IF_ERROR(TakeMergedParts(
+        tables, ChunkHandle(merged.handle()),
+        [&kept](ChunkHandle earlier, const auto&) { kept.add_parts(earlier.value()); }));
   }
+  PutRecord(tables, Table::kMeta, MergedPartsKey(handle), kept);
   chunk.set_capacity(chunk.length());
   PutChunk(tables, record);
   v1::HandleRecord location;

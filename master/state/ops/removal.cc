@@ -49,7 +49,14 @@ absl::Status DiscardChunksOf(Operation& operation, InodeId inode, uint32_t from_
           next.emplace().set_index(record.chunk().index());
         return !next;
       }));
-  for (const v1::Chunk& chunk : chunks) DiscardChunk(operation, chunk);
+  for (const v1::Chunk& chunk : chunks) {
+    if (operation.result.garbage_size() >= kMaxDiscardedChunks) {
+      next.emplace().set_index(chunk.index());
+      break;
+    }
+    DiscardChunk(operation, chunk);
+    APPENDFS_RETURN_IF_ERROR(DiscardMergedParts(operation, ChunkHandle(chunk.handle())));
+  }
   // Older releases parse the value as a TrashRecord, and then ignore it.
   if (next) PutRecord(operation.tables, Table::kOrphans, layout::IdKey(inode), *next);
   return absl::OkStatus();

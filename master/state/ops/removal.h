@@ -48,5 +48,8 @@ absl::Status DiscardXattrs(Operation& operation, const v1::InodeRecord& record);
 // Replaces a chunk's records with a garbage record: no file refers to it any more, but its replicas
 // still exist. They are kept until `keep_until_ns`.
 void DiscardChunk(Operation& operation, const v1::Chunk& chunk, uint64_t keep_until_ns = 0);
+// Ends the time for which the chunks that were merged into `handle` are kept. They have the same
+// lines, so they must not outlive its file.
+absl::Status DiscardMergedParts(Operation& operation, ChunkHandle handle);
 
 }  // namespace appendfs

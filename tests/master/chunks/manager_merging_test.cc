@@ -234,6 +234,21 @@ TEST_F(ManagerMergingTest, ReplicaDamagedBeforeItsChunkIsLogged_IsRebuilt) {
   EXPECT_FALSE(fleet_[0].replicas.at(merged).damaged);
 }
 
+TEST_F(ManagerMergingTest, FileIsDeleted_ThePartsOfItsMergesGoWithIt) {
+  options_.merging.keep_parts = seconds(100);
+  StartCluster(3);
+  const InodeId inode = MakeFile("log");
+  for (int merge = 0; merge < 2; ++merge) {
+    for (int i = 0; i < 8; ++i) ASSERT_TRUE(AppendChunk(inode, "a secret\n"));
+    ASSERT_TRUE(time_.RunUntil([&] { return Plan(inode).chunks_size() <= 3; }, seconds(15)));
+  }
+  ASSERT_GT(Replicas(), 3u * 16);
+  RemoveFile("log");
+  EXPECT_TRUE(time_.RunUntil([&] { return Replicas() == 0; }, seconds(10)));
+  time_.RunFor(seconds(120));
+  EXPECT_EQ(Status().health(), "ok");
+}
+
 // Kills servers and the master between any two steps. The file must stay intact, and in the end its
 // small chunks must be merged without leftover replicas.
 TEST_F(ManagerMergingTest, RandomFailures_TheFileIsWholeAtEveryStep) {
