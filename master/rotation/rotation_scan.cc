@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "common/log_chain.h"
@@ -33,6 +34,15 @@ bool MayBeCopy(const v1::RotationRule& rule, uint64_t size, uint64_t from_ns, ui
       static_cast<double>(std::max(from_ns, to_ns) - std::min(from_ns, to_ns)) / 1e9;
   return seconds < static_cast<double>(max_seconds) &&
          seconds * kMinCopyBytesPerSecond < static_cast<double>(size);
+}
+
+// Returns true for the hidden name of rsync's copy, and for that of an archive or a compressed
+// file, which is unreadable in pieces.
+bool IsNamedLikeCopy(std::string_view name) {
+  constexpr std::string_view kSuffixes[] = {".gz",  ".tgz", ".zst", ".xz", ".bz2",
+                                            ".lz4", ".zip", ".7z",  ".tar"};
+  return name.starts_with('.') ||
+         std::ranges::any_of(kSuffixes, [name](auto suffix) { return name.ends_with(suffix); });
 }
 
 }  // namespace
@@ -125,10 +135,10 @@ absl::Status RotationScan::Decide(Candidate file) {
   if (file.is_log) return is_over_limit ? AddDue(std::move(file.op)) : absl::OkStatus();
   // A copy is not watched either, or its last bytes would count as growth at the next scan.
   const bool may_be_copy = MayBeCopy(rule_.rule, file.size, file.first_chunk_ns, options_.time_ns);
-  // rsync gives its copy a hidden name. A size limit cannot keep a file that is larger than itself.
+  // A size limit cannot keep a file that is larger than itself.
   if (size_limit_bytes_ == 0
           ? may_be_copy
-          : (may_be_copy || file.op.name().starts_with('.')) && file.size <= size_limit_bytes_)
+          : (may_be_copy || IsNamedLikeCopy(file.op.name())) && file.size <= size_limit_bytes_)
     return absl::OkStatus();
   // A program that opens its log for each line is rarely caught with the file open.
   const auto before = options_.watched_sizes.find(inode);

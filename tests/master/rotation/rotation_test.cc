@@ -298,10 +298,10 @@ TEST_F(RotationTest, SizeLimit_RotatesWhatIsWrittenAboveATenthOfIt_WhateverItsNa
   SetRule(web_, 0, 500);
   const uint64_t reopened = Write(web_, "reopened", 60);
   Write(web_, "finished", 60);
-  for (const uint64_t file :
-       {Write(web_, "catalina.out", 51), Write(web_, "small.out", 50),
-        Write(web_, ".copy.tar.Ab12Cd", 500), Write(web_, ".xsession-errors", 501),
-        Write(backups, "dump", 600), Write(unlimited, "dump", 600)})
+  for (const uint64_t file : {Write(web_, "catalina.out", 51), Write(web_, "small.out", 50),
+                              Write(web_, ".copy.tar.Ab12Cd", 500),
+                              Write(web_, ".xsession-errors", 501), Write(web_, "dump.tar.gz", 500),
+                              Write(backups, "dump", 600), Write(unlimited, "dump", 600)})
     OpenToAppend(file);
   const auto named = [](const char* name) { return testing::Property(&v1::RotateOp::name, name); };
   EXPECT_THAT(Run(size_limits_, std::chrono::seconds(5)),
