@@ -40,7 +40,7 @@ RuleScan::RuleScan(std::shared_ptr<const KeyValueReader> tables, DirectoryExpiry
 absl::StatusOr<bool> RuleScan::Step() {
   if (!std::exchange(has_begun_, true)) {
     APPENDFS_ASSIGN_OR_RETURN(quota_, OwnByteQuota(*tables_, rule_.directory));
-    tree_limit_ =
+    share_ =
         std::max(rule_.rule.each_bytes(), SizeLimitUnderQuota(rule_.rule.above_bytes(), quota_));
   }
   for (uint64_t visited = 0; visited < kVisitedPerStep;) {
@@ -53,10 +53,7 @@ absl::StatusOr<bool> RuleScan::Step() {
     std::ranges::copy(scan_->parts(), std::back_inserter(parts_));
     scan_.reset();
     if (!parts_.empty()) continue;
-    if (std::exchange(is_second_round_, true)) return true;
-    const uint64_t share = EndFirstRound();
-    if (share >= tree_limit_) return true;
-    tree_limit_ = std::max<uint64_t>(share, 1);  // 0 would mean no limit
+    if (std::exchange(is_second_round_, true) || !EndFirstRound()) return true;
     plan_ = {};
     parts_ = {{rule_.directory}};
   }
@@ -78,7 +75,9 @@ void RuleScan::BeginPart() {
     options.max_candidates = std::max(unused / 4, kMinCandidatesOfPart);
   }
   if (!part_.has_age) rule.rule.clear_after_seconds();
-  rule.rule.set_above_bytes(part_.has_size && rule.rule.each_bytes() == 0 ? tree_limit_ : 0);
+  const bool limits_size = part_.has_size && rule.rule.each_bytes() == 0 &&
+                           OwnLimit(rule_.rule, ExpiryLimit::kSize) != 0;
+  rule.rule.set_above_bytes(limits_size ? LimitOf(part_.directory) : 0);
   scan_.emplace(tables_, std::move(rule), std::move(options));
 }
 
@@ -94,28 +93,41 @@ void RuleScan::AddPart(ExpiryPlan part) {
   if (!part_.has_size) return;  // a nearer rule accounts for its files
   for (const auto total : {&ExpiryPlan::left, &ExpiryPlan::open, &ExpiryPlan::retained})
     AddTotal(plan_.*total, part.*total);
-  plan_.open_log_bytes += part.open_log_bytes;
   if (is_second_round_) return;
+  open_log_bytes_[part_.directory] = part.open_log_bytes;
   full_.push_back({part_.directory, part.counted_bytes, part.open, part.retained,
                    part.is_blocked && rule_.rule.each_bytes() != 0});
   if (part_.directory != rule_.directory) most_left_ = std::max(most_left_, part.left.bytes);
 }
 
-uint64_t RuleScan::EndFirstRound() {
-  uint64_t share = tree_limit_, near = tree_limit_ - tree_limit_ / 10;
-  if (rule_.rule.above_bytes() != 0) {
-    std::vector<uint64_t> sizes;
-    sizes.reserve(full_.size());
-    for (const ExpiryPlan::FullDirectory& tree : full_) sizes.push_back(tree.bytes);
-    const uint64_t total =
-        SizeLimitUnderQuota(rule_.rule.above_bytes(), quota_, plan_.open_log_bytes);
-    share = FairShare(sizes, total);
-    near = FairShare(std::move(sizes), total - total / 10);
+bool RuleScan::EndFirstRound() {
+  const uint64_t limit = share_;
+  uint64_t near = limit - limit / 10;
+  bool is_exceeded = false;
+  if (const uint64_t total = rule_.rule.above_bytes(); total != 0) {
+    std::vector<uint64_t> sizes, with_open_logs;
+    for (const ExpiryPlan::FullDirectory& tree : full_) {
+      sizes.push_back(tree.bytes);
+      with_open_logs.push_back(tree.bytes + open_log_bytes_[tree.inode]);
+    }
+    share_ = std::min(limit, FairShare(sizes, limit));
+    near = FairShare(std::move(sizes), near);
+    // Open logs use the quota too, and would stop at it although old files could make room.
+    if (total <= quota_)
+      quota_share_ = FairShare(std::move(with_open_logs), SizeLimitUnderQuota(quota_, quota_));
+    is_exceeded = share_ < limit || quota_share_ != UINT64_MAX;
   }
   std::erase_if(full_, [&](const ExpiryPlan::FullDirectory& tree) {
     return tree.inode == rule_.directory || (tree.bytes < near && !tree.is_blocked);
   });
-  return share;
+  return is_exceeded;
+}
+
+uint64_t RuleScan::LimitOf(InodeId tree) const {
+  const auto open = open_log_bytes_.find(tree);
+  const uint64_t open_bytes = open == open_log_bytes_.end() ? 0 : open->second;
+  const uint64_t limit = std::min(share_, quota_share_ - std::min(quota_share_, open_bytes));
+  return std::max<uint64_t>(limit, 1);  // 0 would mean no limit
 }
 
 ExpiryPlan RuleScan::Finish() {

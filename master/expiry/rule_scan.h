@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "absl/container/flat_hash_map.h"
 #include "master/expiry/expiry_scan.h"
 
 namespace appendfs {
@@ -36,8 +37,9 @@ class RuleScan {
  private:
   void BeginPart();
   void AddPart(ExpiryPlan part);
-  // Lists the directories that are near the limit, and returns the size that each tree may keep.
-  uint64_t EndFirstRound();
+  // Finds the shares, and the directories near the limit. Returns true if a tree exceeds its share.
+  bool EndFirstRound();
+  uint64_t LimitOf(InodeId tree) const;
 
   const std::shared_ptr<const KeyValueReader> tables_;
   const DirectoryExpiry rule_;
@@ -46,7 +48,10 @@ class RuleScan {
   ExpiryPart part_;
   std::vector<ExpiryPart> parts_;  // those that have not begun
   bool has_begun_ = false, is_second_round_ = false;
-  uint64_t quota_ = 0, tree_limit_ = 0;
+  uint64_t quota_ = 0;
+  // What each tree may keep: of removable files, and of those and its open logs together.
+  uint64_t share_ = 0, quota_share_ = UINT64_MAX;
+  absl::flat_hash_map<InodeId, uint64_t> open_log_bytes_;  // by tree
   std::vector<ExpiryPlan::FullDirectory> full_;  // in the first round, all trees with a size limit
   ExpiryPlan plan_;
   uint64_t most_left_ = 0;

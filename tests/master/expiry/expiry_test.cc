@@ -132,6 +132,22 @@ TEST_F(ExpiryTest, BySize_UnderAQuota_LeavesRoomBesideTheOpenLogs) {
   EXPECT_THAT(ns_.List(web_), ElementsAre("2", "3", "a.log", "b.log"));
 }
 
+TEST_F(ExpiryTest, BySize_UnderAQuota_OpenLogsDisplaceOnlyTheFilesOfTheirHost) {
+  v1::MetaOp quota;
+  quota.mutable_set_quota()->set_inode(web_);
+  quota.mutable_set_quota()->set_max_bytes(1000);
+  ASSERT_FALSE(Apply(quota).has_error());
+  SetRule(web_, 0, 1000);
+  const uint64_t quiet = MakeHost(web_, "quiet"), loud = MakeHost(web_, "loud");
+  Write(quiet, "old", 100);
+  const uint64_t displaced = Write(loud, "old", 20);
+  for (int i = 0; i < 11; ++i)
+    ASSERT_TRUE(open_->Open(kClient, InodeId(Write(loud, StrCat(i), 80))).ok());
+  RunAfter(seconds(1));
+  EXPECT_THAT(ns_.List(quiet), ElementsAre("old"));
+  EXPECT_FALSE(ns_.Exists(displaced));
+}
+
 TEST_F(ExpiryTest, NearerSizeLimit_KeepsTheAgeAbove_AlsoWhenThatChanges) {
   const uint64_t host = MakeHost(web_, "host");
   Write(host, "log", 500);
