@@ -318,6 +318,12 @@ void SetAttributes(fuse_req_t request, fuse_ino_t node, struct stat* requested, 
   const std::shared_ptr<FileHandle> handle = info == nullptr ? nullptr : FileOf(request, info);
   absl::StatusOr<FileStatus> status =
       Change(request, MeantNode(request, node, info), *requested, fields, handle.get());
+  // A size limit has no room for this copy. mv(1) keeps its source only if close(2) fails too.
+  if (HasReason(status.status(), v1::QUOTA_EXCEEDED))
+    for (const std::shared_ptr<FileHandle>& copy : state.HandlesOf(
+             state.inodes.ToId(node),
+             [](const FileHandle& one) { return one.access() == WriteAccess::kFromEmpty; }))
+      copy->OnLost(status.status());
   if (!status.ok()) return ReplyInodeStatus(request, status.status());
   ReplyAttributes(request, *status);
 }

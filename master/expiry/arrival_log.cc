@@ -23,31 +23,33 @@ void ArrivalLog::Propose(v1::MetaOp op, Done done) {
     const auto log = running->Acquire();
     if (!log) return;
     if (held.ok()) log->chunks_.ReleaseTail(inode);
-    log->Enqueue(std::move(op), std::move(done));
+    // A copy that has just been written is there already. Without its date it would count as the
+    // newest file, and displace newer ones. So it gets the date, and the limit removes it.
+    const bool dates_copy = op.has_set_attributes();
+    log->Enqueue(std::move(op), std::move(done), /*only_reports=*/dates_copy);
   });
 }
 
-void ArrivalLog::Enqueue(v1::MetaOp op, Done done) {
-  executor_->Post([this, op = std::move(op), done = std::move(done)]() mutable {
-    TryAndCommit(std::move(op), std::move(done));
+void ArrivalLog::Enqueue(v1::MetaOp op, Done done, bool only_reports) {
+  executor_->Post([this, op = std::move(op), done = std::move(done), only_reports]() mutable {
+    TryAndCommit(std::move(op), std::move(done), only_reports);
   });
 }
 
-void ArrivalLog::TryAndCommit(v1::MetaOp op, Done done) {
+void ArrivalLog::TryAndCommit(v1::MetaOp op, Done done, bool only_reports) {
   const absl::StatusOr<ArrivalTrial> trial =
       ArrivalTrial::Begin(log_.Snapshot(), op, clock_.WallNanos());
   const auto tail_lengths = [this](const auto& tails) { return QueryTailLengths(chunks_, tails); };
-  if (const absl::Status fits = trial.ok() ? trial->Check(tail_lengths) : trial.status();
-      !fits.ok()) {
-    v1::MetaResult refusal;
-    *refusal.mutable_error() = ToProto(fits);
-    return std::move(done)(std::move(refusal));
-  }
+  const absl::Status fits = trial.ok() ? trial->Check(tail_lengths) : trial.status();
+  v1::MetaResult refusal;
+  if (!fits.ok()) *refusal.mutable_error() = ToProto(fits);
+  if (!fits.ok() && !only_reports) return std::move(done)(std::move(refusal));
   absl::Notification finished;
   // This also runs if the log drops the callback.
   absl::Cleanup finish = [&finished] { finished.Notify(); };
-  log_.Propose(std::move(op), [done = std::move(done), finish = std::move(finish)](
-                                  absl::StatusOr<v1::MetaResult> result) mutable {
+  log_.Propose(std::move(op), [done = std::move(done), finish = std::move(finish),
+                               refusal](absl::StatusOr<v1::MetaResult> result) mutable {
+    if (result.ok() && refusal.has_error()) result = std::move(refusal);
     std::move(done)(std::move(result));
     std::move(finish).Invoke();
   });

@@ -29,8 +29,9 @@ class ArrivalLog final : public MetaLog {
   std::unique_ptr<KeyValueReader> Snapshot() const override { return log_.Snapshot(); }
 
  private:
-  void Enqueue(v1::MetaOp op, Done done);
-  void TryAndCommit(v1::MetaOp op, Done done);
+  // With `only_reports`, an operation that fails its trial is committed, and gets the error.
+  void Enqueue(v1::MetaOp op, Done done, bool only_reports = false);
+  void TryAndCommit(v1::MetaOp op, Done done, bool only_reports);
 
   MetaLog& log_;
   ChunkManager& chunks_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/str_cat.h"
+#include "common/utf8.h"
 #include "common/util/units.h"
 #include "master/expiry/rule_scan.h"
 #include "master/state/append_time.h"
@@ -17,13 +18,15 @@
 namespace appendfs {
 namespace {
 
-// Returns the size limit over a file that has a name, or over the contents of a directory.
+// Returns the size limit over a file that has a name in `parent`, or over the contents of a
+// directory.
 absl::StatusOr<std::optional<AppliedLimit>> SizeLimitOver(const KeyValueReader& tables,
-                                                          const v1::InodeRecord& record) {
+                                                          const v1::InodeRecord& record,
+                                                          InodeId parent) {
   const v1::Attributes& attributes = record.attributes();
   if (attributes.nlink() == 0) return std::nullopt;
-  const InodeId directory(attributes.type() == v1::DIRECTORY ? attributes.inode()
-                                                             : record.directory());
+  const InodeId directory =
+      attributes.type() == v1::DIRECTORY ? InodeId(attributes.inode()) : parent;
   auto limit = FindLimit(tables, directory, ExpiryLimit::kSize);
   // The directory in which a file last got a name may be unknown, or gone with that name.
   if (HasReason(limit.status(), v1::NO_ENTRY)) return std::nullopt;
@@ -55,17 +58,6 @@ absl::StatusOr<bool> HasRoom(const KeyValueReader& tables, const AppliedLimit& l
   return IsKnownToFit(tables, limit.tree, total / shares);
 }
 
-// The message has no path, because a guest may not know those above its directory.
-absl::Status NoRoomError(const v1::ExpiryRule& rule, bool is_removed_itself) {
-  return MakeError(
-      v1::QUOTA_EXCEEDED,
-      StrCat("the size limit of ", BytesToString(OwnLimit(rule, ExpiryLimit::kSize)),
-             rule.each_bytes() == 0 ? "" : " for each directory", " would delete ",
-             is_removed_itself ? "it" : "other files of this copy or move",
-             " at once: choose another directory, or have an operator raise the limit with "
-             "'appendfs expire --above'"));
-}
-
 }  // namespace
 
 bool ArrivalTrial::IsNeededFor(const v1::MetaOp& op) {
@@ -85,26 +77,41 @@ absl::StatusOr<ArrivalTrial> ArrivalTrial::Begin(std::shared_ptr<const KeyValueR
   trial.op_ = op;
   trial.before_ = std::move(before);
   trial.after_ = after;
+  trial.restored_path_ = result.restored().path();
+  const v1::RenameRequest& rename = op.rename();
+  const auto add = [&trial](uint64_t inode, uint64_t from = 0) {
+    return inode == 0 ? absl::OkStatus() : trial.AddIfArrived(InodeId(inode), InodeId(from));
+  };
   for (const uint64_t inode :
-       {op.link().inode(), op.set_attributes().inode(), result.restored().inode(),
-        result.rename().inode(), op.rename().exchange() ? result.rename().replaced_inode() : 0})
-    if (inode != 0) APPENDFS_RETURN_IF_ERROR(trial.AddIfArrived(InodeId(inode)));
+       {op.link().inode(), op.set_attributes().inode(), result.restored().inode()})
+    APPENDFS_RETURN_IF_ERROR(add(inode));
+  APPENDFS_RETURN_IF_ERROR(add(result.rename().inode(), rename.parent()));
+  if (rename.exchange())
+    APPENDFS_RETURN_IF_ERROR(add(result.rename().replaced_inode(), rename.new_parent()));
   return trial;
 }
 
-absl::Status ArrivalTrial::AddIfArrived(InodeId inode) {
+absl::Status ArrivalTrial::AddIfArrived(InodeId inode, InodeId from) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord was, GetInodeOrTrashed(*before_, inode));
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord now, GetInode(*after_, inode));
-  APPENDFS_ASSIGN_OR_RETURN(const auto old_limit, SizeLimitOver(*before_, was));
-  APPENDFS_ASSIGN_OR_RETURN(auto limit, SizeLimitOver(*after_, now));
   const bool is_file = now.attributes().type() == v1::REGULAR;
+  if (!is_file && now.attributes().type() != v1::DIRECTORY) return absl::OkStatus();
+  const InodeId parent(is_file ? now.directory() : now.attributes().parent());
+  APPENDFS_ASSIGN_OR_RETURN(auto limit, SizeLimitOver(*after_, now, parent));
+  if (!limit) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const auto old_limit,
+                            SizeLimitOver(*before_, was, from ? from : InodeId(was.directory())));
+  // A link leaves the file charged to the directory of its first name.
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(*after_, parent));
+  const bool is_charged = now.quota() == QuotaBelow(directory);
+  const bool is_new =
+      !old_limit || old_limit->tree != limit->tree || (op_.has_link() && !is_charged);
   // `cp -p` and rsync name a file while it is new, and then set its date.
   const bool is_backdated = is_file && LastWrittenNs(now) < LastWrittenNs(was);
-  if (!limit || (old_limit && old_limit->tree == limit->tree && !is_backdated))
-    return absl::OkStatus();
+  if (!is_new && !is_backdated) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const auto tail, GrowingTail(*after_, now));
-  if (tail || BytesCharged(now) != 0 || now.attributes().type() == v1::DIRECTORY)
-    arrivals_.push_back({std::move(now), *std::move(limit), tail.has_value()});
+  if (tail || BytesCharged(now) != 0 || !is_file)
+    arrivals_.push_back({std::move(now), *std::move(limit), tail.has_value(), is_charged});
   return absl::OkStatus();
 }
 
@@ -120,7 +127,7 @@ absl::Status ArrivalTrial::Check(const Arrival& arrival, const TailLengths& tail
       .time_ns = op_.now_ns(), .is_open = [](InodeId) { return false; }, .is_preview = true};
   if (arrival.is_growing || attributes.type() == v1::DIRECTORY) {
     options.tail_lengths = tail_lengths;
-  } else {
+  } else if (arrival.is_charged) {
     APPENDFS_ASSIGN_OR_RETURN(const bool has_room, HasRoom(*after_, arrival.limit));
     if (has_room) return absl::OkStatus();
   }
@@ -139,6 +146,19 @@ absl::Status ArrivalTrial::Check(const Arrival& arrival, const TailLengths& tail
       status = NoRoomError(rule, attributes.type() == v1::DIRECTORY);
   }
   return status;
+}
+
+// Only a restore has a path in its message, because a guest may not know those above its directory.
+absl::Status ArrivalTrial::NoRoomError(const v1::ExpiryRule& rule, bool is_removed_itself) const {
+  const bool is_restore = op_.has_restore_trash();
+  return MakeError(v1::QUOTA_EXCEEDED,
+                   StrCat("the size limit of ", BytesToString(OwnLimit(rule, ExpiryLimit::kSize)),
+                          rule.each_bytes() == 0 ? "" : " for each directory", " has no room for ",
+                          is_restore ? StrCat("'", ToValidUtf8(restored_path_), "'") : "it",
+                          ", and would delete ",
+                          is_removed_itself ? "it" : "files that were copied or moved there",
+                          " at once: choose another directory", is_restore ? " with --to" : "",
+                          ", or have an operator raise the limit with 'appendfs expire --above'"));
 }
 
 // A new backup may displace an old one, which was there before the new one was written.

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "common/ids.h"
@@ -23,6 +24,7 @@ class ArrivalTrial {
     v1::InodeRecord record;
     AppliedLimit limit;
     bool is_growing = false;  // a file whose size only the chunkservers know
+    bool is_charged = true;   // the usage of its directory's quota includes it
   };
 
   // Returns false if an operation of this kind has no arrivals.
@@ -39,12 +41,15 @@ class ArrivalTrial {
 
  private:
   ArrivalTrial() = default;
-  absl::Status AddIfArrived(InodeId inode);
+  // `from` is the directory in which it had its name, if the operation tells.
+  absl::Status AddIfArrived(InodeId inode, InodeId from);
   absl::Status Check(const Arrival& arrival, const TailLengths& tail_lengths) const;
+  absl::Status NoRoomError(const v1::ExpiryRule& rule, bool is_removed_itself) const;
   // Returns the time after which another file's arrival belongs to the same import.
   absl::StatusOr<uint64_t> ImportBeganNs(const v1::InodeRecord& arrival) const;
 
   v1::MetaOp op_;
+  std::string restored_path_;
   std::shared_ptr<const KeyValueReader> before_;
   std::shared_ptr<const KeyValueReader> after_;  // refers to `before_`
   std::vector<Arrival> arrivals_;

@@ -107,6 +107,16 @@ TEST_F(ArrivalTest, OldFile_IsRefusedByAFullLimit_HoweverItArrives) {
   EXPECT_TRUE(Try(ns_.RenameOp(other_, "old", web_, "today")).ok());
 }
 
+TEST_F(ArrivalTest, HardLink_NeitherEscapesTheTrial_NorHidesALaterMove) {
+  SetRule(web_, 0, 250);
+  const uint64_t old = Write(other_, "old", 100);
+  ASSERT_TRUE(Try(ns_.LinkOp(old, web_, "link")).ok());
+  Apply(ns_.UnlinkOp(web_, "link"));
+  Write(web_, "today", 200);
+  EXPECT_TRUE(IsRefused(ns_.LinkOp(old, web_, "link")));
+  EXPECT_TRUE(IsRefused(ns_.RenameOp(other_, "old", web_, "old")));
+}
+
 TEST_F(ArrivalTest, FileThatIsNotAtRest_CountsWithItsLengthOnTheChunkservers) {
   SetRule(web_, 0, 500);
   StartAppend(Make(other_, "fresh"));

@@ -3,7 +3,6 @@
 import errno
 import os
 import re
-import shutil
 import struct
 import time
 from pathlib import Path
@@ -14,7 +13,7 @@ from cluster import Cluster
 from harness.here import Here
 from harness.joined_host import JoinedHost, invite_hosts
 from harness.logs import append
-from tools import bash, fails_with, wait_until
+from tools import bash, fails_with, run, wait_until
 
 HOUR, DAY = 3600, 24 * 3600
 USER_OBJ, USER, GROUP_OBJ, GROUP, MASK, OTHER = 1, 2, 4, 8, 16, 32
@@ -142,9 +141,11 @@ def test_old_file_is_not_moved_or_dated_into_a_full_limit(here: Here, tmp_path: 
         os.rename(here.m / "old", full / "old")
     assert sorted(os.listdir(here.m)) == ["full", "old"] and os.listdir(full) == ["today"]
     make_old(tmp_path / "copy", bytes(1000), DAY)
-    with fails_with(errno.EDQUOT):
-        shutil.copy2(tmp_path / "copy", full)
-    wait_until(lambda: os.listdir(full) == ["copy"])
+    for command in "cp -p", "rsync -t", "mv":
+        copied = run(*command.split(), tmp_path / "copy", full, check=False)
+        assert copied.returncode and "quota" in copied.stderr, command
+        wait_until(lambda: os.listdir(full) == ["today"], what=f"the copy of {command} goes")
+    assert (tmp_path / "copy").exists()
     here.cluster.cli("expire", f"{here.name}/full", "--lift")
 
 
