@@ -18,9 +18,12 @@ LIMIT_BYTES = 4 << 20
 
 def prepare_group(trial: Trial) -> None:
     trial.site.token_options = ("--retire-after", "2s")
-    each = trial.draw.choice(((), (), ("--each",)))
+    limit_size(trial, LIMIT_BYTES, "--each")
+
+
+def limit_size(trial: Trial, size: int, *each: str) -> None:
     trial.site.cli("expire", TOP, "--above", "off")
-    trial.site.cli("expire", TOP, "--above", f"{LIMIT_BYTES}B", *each)
+    trial.site.cli("expire", TOP, "--above", f"{size}B", *each, "--yes")
 
 
 def await_retired(trial: Trial, host: Host) -> None:
@@ -52,22 +55,26 @@ def lose(trial: Trial) -> None:
 
 @event
 def flood(trial: Trial) -> None:
-    """No rotation rule matches the name of the log."""
-    def has_share_left(directory: Path) -> bool:
-        used = sum(file.stat().st_size for file in directory.iterdir())
-        return used <= LIMIT_BYTES // len(trial.hosts)
+    """No rotation rule matches the name of the log. A total leaves it as much room as `--each`."""
+    def sizes(directory: Path) -> int:
+        return sum(file.stat().st_size for file in directory.rglob("*") if file.is_file())
 
-    host = trial.pick_connected()
-    log = trial.site.observer / TOP[1:] / host.identity / "catalina.out"
-    others = [file for one in trial.logs if one.parent != log.parent for file in rotated_files(one)
-              if not rotated_files(one.with_name(log.name)) and has_share_left(one.parent)]
+    host, top = trial.pick_connected(), trial.site.observer / TOP[1:]
+    log = top / host.identity / "catalina.out"
+    others = [file for one in trial.logs for file in rotated_files(one)
+              if one.parent != log.parent and sizes(one.parent) < LIMIT_BYTES // 2]
+    limit = LIMIT_BYTES
+    if trial.draw.random() < 2 / 3:
+        limit_size(trial, limit := limit + sizes(top))
     seen = set(rotated_files(log))
     with opened(host.point / log.name) as descriptor:
         for _ in range(3):
-            write_synced(descriptor, b"debug\n" * (LIMIT_BYTES // 14))
+            write_synced(descriptor, b"debug\n" * (limit // 14))
             seen |= wait_until(lambda: set(rotated_files(log)) - seen, PATIENCE, "it is rotated")
+            trial.stored()  # the host's other rotated files may go next
     wait_until(lambda: seen - set(rotated_files(log)), PATIENCE, "it displaces its own files")
     assert all(file.exists() for file in others), "a flood has displaced another host's file"
+    limit_size(trial, LIMIT_BYTES, "--each")
 
 
 @event
