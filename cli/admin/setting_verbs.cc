@@ -193,17 +193,16 @@ void AddSettingVerbs(CLI::App& admin, Context& context) {
         return Get(master, of.name, output);
       })
       ->add_option("NAME", arguments->name, "Show only this setting");
-  CLI::App* set =
-      add("set", "Change a setting; the value persists across restarts",
-          [&context](const MasterAdminClient& master, const Arguments& of, Output& output) {
-            return Change(master, of.name, &of.value, output);
-          });
+  CLI::App* set = add("set", "Change a setting; the value persists across restarts",
+                      [](const MasterAdminClient& master, const Arguments& of, Output& output) {
+                        return Change(master, of.name, &of.value, output);
+                      });
   set->add_option("NAME", arguments->name, "Name of the setting, from 'admin config get'")
       ->required();
   set->add_option("VALUE", arguments->value, "New value, such as 50M, 2h, 10%, on or warning")
       ->required();
   add("reset", "Reset a setting to its command-line value or default",
-      [&context](const MasterAdminClient& master, const Arguments& of, Output& output) {
+      [](const MasterAdminClient& master, const Arguments& of, Output& output) {
         return Change(master, of.name, nullptr, output);
       })
       ->add_option("NAME", arguments->name, "Name of the setting, from 'admin config get'")
