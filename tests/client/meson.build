@@ -1,4 +1,5 @@
 test('client', executable('client_test',
+    'offline/path_resolver_test.cc',
     'append/append_stream_test.cc', 'append/appender_core_failures_test.cc',
     'append/appender_core_grants_test.cc', 'append/appender_core_interrupt_test.cc',
     'append/appender_core_space_test.cc', 'append/appender_core_test.cc', 'append/appender_test.cc',
