@@ -249,6 +249,8 @@ def back_up_or_restore(world: World) -> None:
         for entry in json.loads(listing or "[]"):
             if entry["type"] != "directory" and entry["inode"] not in kept:
                 world.cluster.cli("rm", world.path(f"{directory}/{entry['name']}"), check=False)
+        if "quota" in world.features:  # the backup may have one that a check has lifted since
+            world.cluster.cli("quota", "rm", world.path(directory), check=False)
     world.cluster.cli("trash", "purge", "--all")
     save_newer_data(world)
     adopt_restored_files(world)
