@@ -18,7 +18,8 @@ from tools import run, wait_until
 
 pytestmark = pytest.mark.several_masters
 
-ROTATE, EXPIRE_EACH = RULES
+ROTATE, EXPIRE = RULES
+EXPIRE_EACH = [*EXPIRE, "--each"]  # which the older masters do not know
 HOSTS = {"old": PREVIOUS_WIRE, "new": ""}
 
 

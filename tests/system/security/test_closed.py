@@ -47,7 +47,8 @@ def test_everything_works_after_one_command(closed: Cluster) -> None:
     told = closed.json("admin", "identities")
     assert told["refuses_open"] and told["open"] == []
     uuid = (Path(closed.process("master")["data_dir"]) / "cluster").read_text("ascii").strip()
-    assert not list(SAVED.rglob(f"{uuid}*")), "identities of this directory are kept in it alone"
+    saved = [path.readlink() for path in SAVED.rglob(f"{uuid}*")]
+    assert saved == [closed.dir / "identities/operator.pem"], "the keys stay in the directory"
 
 
 def test_a_shell_works_after_cluster_env(closed: Cluster) -> None:
