@@ -198,6 +198,9 @@ class LibfuseRequestSlot final : public RequestThreads::RequestSlot {
     return what == FUSE_INTERRUPT || what == FUSE_FORGET || what == FUSE_BATCH_FORGET;
   }
   bool IsThrottled() const override {
+    // A fill must not queue, because the kernel has locked its pages.
+    if (Header().opcode == FUSE_READ)
+      return reinterpret_cast<const fuse_read_in*>(&Header() + 1)->lock_owner != 0;
     if (Header().opcode != FUSE_WRITE) return false;
     const auto* write = reinterpret_cast<const fuse_write_in*>(&Header() + 1);
     const std::shared_ptr<FileHandle> handle = state_.files.Find(write->fh);

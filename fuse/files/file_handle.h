@@ -143,13 +143,9 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   void SetLastWriter(pid_t thread) { last_writer_.store(thread, std::memory_order_relaxed); }
   pid_t last_writer() const { return last_writer_.load(std::memory_order_relaxed); }
 
-  // When a descriptor was last closed. The kernel may be about to release the handle then.
-  void SetClosedAt(Duration time) { closed_at_ = time; }
-  Duration closed_at() const { return closed_at_; }
-  // What has become of the handle's requests to fill the page cache (fuse/ops/page_fills.h).
-  enum class Copying { kNotYet, kAllowed, kRefused };
-  void SetCopying(Copying copying) { copying_ = copying; }
-  Copying copying() const { return copying_; }
+  // Whether the handle's last read request was a copy that was refused (fuse/ops/page_fills.h).
+  void SetTriesToCopy(bool tries) { tries_to_copy_ = tries; }
+  bool tries_to_copy() const { return tries_to_copy_; }
   InodeWriteState& write_state() const;
 
   // --- Locks ---------------------------------------------------------------
@@ -228,9 +224,8 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   std::atomic<bool> is_duplicated_ = false;
   std::atomic<bool> closed_ = false;  // a descriptor was closed since the last write
   std::atomic<bool> keeps_size_uncached_ = false;
-  std::atomic<Duration> closed_at_ = Duration::min();
   std::atomic<bool> has_locked_ = false;
-  std::atomic<Copying> copying_ = Copying::kNotYet;
+  std::atomic<bool> tries_to_copy_ = false;
   std::atomic<uint64_t> synced_line_ = 0;  // changes only under `order_`
   const std::shared_ptr<LockUser> lock_user_;
   mutable absl::Mutex locks_mutex_;

@@ -26,12 +26,11 @@ struct InodeWriteState {
   // must see. While there is one, the kernel must not cache the size, so that the handle learns of
   // each lseek(2) with SEEK_END.
   std::atomic<int> offset_writers = 0;
-  // When a handle with O_APPEND was last released.
-  std::atomic<Duration> last_append_release = Duration::min();
-  // When a write last arrived, and whether a copy has got a padded page since
+  // The fills of the page cache that have timed out, and whose bytes have not arrived since
   // (fuse/ops/page_fills.h).
-  std::atomic<Duration> last_write = Duration::min();
-  std::atomic<bool> has_padded_page = false;
+  std::atomic<int> stalled_fills = 0;
+  // How much of a final file the fills have delivered since the kernel last dropped its pages.
+  std::atomic<uint64_t> filled_bytes = 0;
   // The final size, once the file is known to have been rotated. The kernel's size then falls back
   // to it after each stat(2), while the writes go to a successor.
   std::atomic<uint64_t> rotated_size = UINT64_MAX;

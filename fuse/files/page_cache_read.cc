@@ -29,11 +29,14 @@ absl::StatusOr<Buffer> ReadForPageCache(File& file, uint64_t final_size, uint64_
   return Buffer::From(std::move(joined));
 }
 
-absl::StatusOr<Buffer> ReadToEndForPageCache(File& file, uint64_t offset, uint64_t length) {
+absl::StatusOr<Buffer> ReadToEndForPageCache(File& file, uint64_t offset, uint64_t length,
+                                             bool awaits_queue) {
   std::string joined;
   while (joined.size() < length) {
-    APPENDFS_ASSIGN_OR_RETURN(Buffer part, ReadAfterQueue(file, FileOffset(offset + joined.size()),
-                                                          length - joined.size()));
+    const FileOffset at(offset + joined.size());
+    const uint64_t rest = length - joined.size();
+    APPENDFS_ASSIGN_OR_RETURN(Buffer part,
+                              awaits_queue ? ReadAfterQueue(file, at, rest) : file.Read(at, rest));
     if (part.size() == length) return part;
     if (part.empty()) break;
     joined.append(part.view());

@@ -15,7 +15,8 @@ absl::StatusOr<Buffer> ReadForPageCache(File& file, uint64_t final_size, uint64_
                                         uint64_t length);
 
 // Reads a range of a file that may still grow, for the kernel's page cache. The result is short
-// only at the true end of the file.
-absl::StatusOr<Buffer> ReadToEndForPageCache(File& file, uint64_t offset, uint64_t length);
+// only at the true end of the file, which with `awaits_queue` follows this mount's records.
+absl::StatusOr<Buffer> ReadToEndForPageCache(File& file, uint64_t offset, uint64_t length,
+                                             bool awaits_queue);
 
 }  // namespace appendfs::fuse

@@ -145,6 +145,9 @@ SystemCall SystemCall::Parse(const std::string& text) {
     case SYS_fremovexattr: return on_descriptor(Kind::kAttributes);
     case SYS_splice:
     case SYS_sendfile:
+    case SYS_readahead:
+    case SYS_fadvise64:
+    case SYS_io_uring_enter:
     case SYS_copy_file_range: return {Kind::kCopy};
     case SYS_write:
     case SYS_pwrite64: return {Kind::kWrite, 0, at[2]};

@@ -39,7 +39,7 @@ struct SystemCall {
   enum class Kind {
     kUnknown,     // the thread is not visible, or the kernel is older than Linux 5.7
     kRunning,     // the thread has not gone to sleep yet
-    kCopy,        // splice(2), sendfile(2) or copy_file_range(2)
+    kCopy,        // reads the page cache without a mapping, as splice(2) and readahead(2) do
     kOpen,        // of a path
     kStat,        // of a path
     kFstat,       // of `descriptor`

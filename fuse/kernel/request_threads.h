@@ -34,8 +34,9 @@ namespace appendfs::fuse {
 // a killed program, which frees another thread. That reader defers requests that can block to the
 // next free thread.
 //
-// A log storm over many files could block all threads with writes that wait for buffer space. Once
-// half of the threads are in use, such writes get only another quarter, and queue for those.
+// Writes that wait for buffer space in a log storm, and reads in an outage, could block all
+// threads. Once half of the threads are in use, such requests get only another quarter, and queue
+// for those.
 class RequestThreads {
  public:
   // Holds one request at a time for a thread, which reads it and then serves it.
@@ -50,7 +51,7 @@ class RequestThreads {
     virtual void OnDeferred() {}
     // Returns true if serving the current request cannot block.
     virtual bool NeverBlocks() const = 0;
-    // Returns true if the current request is a write that would wait for buffer space.
+    // Returns true if the current request is a read(2), or a write that would wait for space.
     virtual bool IsThrottled() const { return false; }
     // Returns true if the current request is the interrupt for the request in `other`.
     virtual bool Interrupts(const RequestSlot& other) const = 0;

@@ -22,11 +22,6 @@
 namespace appendfs::fuse {
 namespace {
 
-// A file can be gone although it is open: expiry ignores the opens of rotated files.
-void ReplyReadError(fuse_req_t request, const absl::Status& status) {
-  fuse_reply_err(request, HasReason(status, v1::NO_ENTRY) ? ESTALE : ToErrno(status));
-}
-
 bool IsBlockedByQuota(MountState& state, InodeId node) {
   return state.offline != nullptr && !IsSealedNode(node) &&
          state.offline->FindPendingBytes(node, state.LogOf(node)).is_blocked;
@@ -40,21 +35,6 @@ bool HasPromisedData(MountState& state, InodeId node) {
   state.Stat(node).IgnoreError();  // it makes a guess if the cluster still cannot tell the size
   return state.offline->MayHaveGuessed() ||
          state.offline->FindPendingBytes(node, state.LogOf(node)).bytes > 0;
-}
-
-// Serves a read of a handle that uses the page cache.
-void FillPages(fuse_req_t request, const FileHandle& handle, uint64_t final_size, size_t size,
-               off_t offset) {
-  if (!StateOf(request).inodes.BeginCachedRead(handle.node(), final_size))
-    return ReplyStatus(request, MakeError(v1::INPUT_OUTPUT, "the size of a sealed file changed"));
-  const absl::StatusOr<Buffer> bytes = RetryWhile(
-      StateOf(request),
-      [&] {
-        return ReadForPageCache(handle.file(), final_size, static_cast<uint64_t>(offset), size);
-      },
-      [&] { return HasPromisedData(StateOf(request), handle.node()); });
-  if (!bytes.ok()) return ReplyReadError(request, bytes.status());
-  fuse_reply_buf(request, bytes->data(), bytes->size());
 }
 
 // Serves read(2) for a handle with direct I/O.
@@ -76,12 +56,41 @@ absl::StatusOr<Buffer> ReadDirectly(MountState& state, InodeId node, File& file,
   return bytes;
 }
 
-// Returns the file that a handle reads. If it was opened on a guess, this waits for the cluster and
-// checks the permission again.
-absl::StatusOr<std::shared_ptr<File>> CheckedFileToRead(fuse_req_t request, InodeId node,
-                                                        const std::shared_ptr<FileHandle>& handle) {
+// Returns the file that a handle reads, once it can have all that this mount has written below
+// `end`. If it was opened on a guess, this waits for the cluster and checks the permission again.
+absl::StatusOr<std::shared_ptr<File>> PrepareRead(fuse_req_t request, InodeId node,
+                                                  const std::shared_ptr<FileHandle>& handle,
+                                                  uint64_t end) {
+  MountState& state = StateOf(request);
   APPENDFS_RETURN_IF_ERROR(OutageGuard(request).CheckLateRead(*handle));
-  return StateOf(request).FileToRead(node, handle);
+  APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<File> file, state.FileToRead(node, handle));
+  if (end <= file->known_size() || IsBlockedByQuota(state, node)) return file;
+  ShowRemainder(*handle);
+  QueueRemainders(state, node, LineOccasion::kLook);
+  if (state.offline != nullptr)
+    APPENDFS_RETURN_IF_ERROR(state.offline->AwaitResolved(file->inode()));
+  return file;
+}
+
+// Serves a request to fill the page cache.
+void FillPages(fuse_req_t request, InodeId node, const std::shared_ptr<FileHandle>& handle,
+               uint64_t offset, size_t size, int open_flags) {
+  MountState& state = StateOf(request);
+  ServeFill(request, handle, offset, size, [&]() -> absl::StatusOr<Buffer> {
+    if (const std::optional<uint64_t> final_size = handle->cached_size()) {
+      if (!state.inodes.BeginCachedRead(handle->node(), *final_size))
+        return MakeError(v1::INPUT_OUTPUT, "the size of a sealed file changed");
+      return ReadForPageCache(handle->file(), *final_size, offset, size);
+    }
+    APPENDFS_ASSIGN_OR_RETURN(const auto file, PrepareRead(request, node, handle, offset + size));
+    APPENDFS_ASSIGN_OR_RETURN(
+        Buffer bytes, ReadToEndForPageCache(*file, offset, size, !IsBlockedByQuota(state, node)));
+    if (bytes.size() < size && !IsOpenForExec(open_flags))
+      APPENDFS_RETURN_IF_ERROR(CheckMayPad(state, handle->node(), offset + bytes.size()));
+    if (state.offline != nullptr && !bytes.empty())
+      state.offline->OnSizeReported(state.offline->NumberOf(*file), offset + bytes.size());
+    return bytes;
+  });
 }
 
 // Prefetching the next bytes into the CPU cache between requests is not worth it: 1 MiB reads from
@@ -90,45 +99,36 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   if (absl::Status locks_status = handle->CheckLocks(); !locks_status.ok())
     return ReplyStatus(request, locks_status);
-  if (const auto final_size = handle->cached_size())
-    return FillPages(request, *handle, *final_size, size, offset);
   MountState& state = StateOf(request);
-  const InodeId inode = state.inodes.ToInode(node);
+  const InodeId inode = state.inodes.ToInode(node), id = state.inodes.ToId(node);
   const auto begin = static_cast<uint64_t>(offset);
-  const InodeId id = state.inodes.ToId(node);
+  if (handle->cached_size()) return FillPages(request, id, handle, begin, size, info->flags);
   // Only the kernel's own requests for pages have no lock owner.
-  const bool is_fill = info->lock_owner == 0;
-  if (absl::Status may = is_fill ? CheckMayBeginCopy(state, *handle) : absl::OkStatus(); !may.ok())
-    return ReplyStatus(request, may);
+  if (info->lock_owner == 0) {
+    const absl::Status may = CheckIsForMapping(*handle, info->flags);
+    return may.ok() ? FillPages(request, id, handle, begin, size, info->flags)
+                    : ReplyStatus(request, may);
+  }
+  handle->SetTriesToCopy(false);
   const auto read = [&]() -> absl::StatusOr<Buffer> {
-    const bool is_blocked = !is_fill && IsBlockedByQuota(state, id);
+    const bool is_blocked = IsBlockedByQuota(state, id);
     if (is_blocked && IsProvisional(state.offline->RealInodeOr(id))) return Buffer();
-    APPENDFS_ASSIGN_OR_RETURN(const auto file, CheckedFileToRead(request, id, handle));
+    APPENDFS_ASSIGN_OR_RETURN(const auto file, PrepareRead(request, id, handle, begin + size));
     if (is_blocked) return file->Read(FileOffset(begin), size);
-    if (begin + size > file->known_size()) {
-      ShowRemainder(*handle);
-      QueueRemainders(state, id, LineOccasion::kLook);
-      if (state.offline != nullptr)
-        APPENDFS_RETURN_IF_ERROR(state.offline->AwaitResolved(file->inode()));
-    }
     APPENDFS_ASSIGN_OR_RETURN(
         Buffer bytes,
-        is_fill ? FillGrowingPages(state, *handle, *file, begin, size, info->flags)
-                : ReadDirectly(state, id, *file,
-                               {handle.get(), info->lock_owner, begin, fuse_req_ctx(request)->pid},
-                               size));
+        ReadDirectly(state, id, *file,
+                     {handle.get(), info->lock_owner, begin, fuse_req_ctx(request)->pid}, size));
     if (state.offline != nullptr && !bytes.empty())
       state.offline->OnSizeReported(state.offline->NumberOf(*file), begin + bytes.size());
     return bytes;
   };
-  // A fill holds locks on pages, for which each open of the log would wait.
   const absl::StatusOr<Buffer> bytes = RetryWhile(state, read, [&] {
     return state.followers.IsFollowingRead(inode, info->fh, begin + size) ||
-           (!is_fill && HasPromisedData(state, id));
+           HasPromisedData(state, id);
   });
-  if (!bytes.ok()) return ReplyReadError(request, bytes.status());
-  if (bytes->empty()) state.followers.OnEndOfFile(inode, info->fh, begin);
-  fuse_reply_buf(request, bytes->data(), bytes->size());
+  if (bytes.ok() && bytes->empty()) state.followers.OnEndOfFile(inode, info->fh, begin);
+  ReplyRead(request, bytes);
 }
 
 // As on any filesystem, a write by an unprivileged user clears the setuid and setgid bits. With
@@ -194,7 +194,6 @@ void Write(fuse_req_t request, fuse_ino_t node, const char* bytes, size_t size, 
       mode.observer = fuse_req_ctx(request)->pid;
   }
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
-  AwaitPaddedPage(state, handle->write_state());
   ApplyCallFlags(mode, handle->write_state().ends(), static_cast<uint64_t>(offset));
   // A write at another offset usually fails, and must not be mistaken for a remote append.
   if (state.local_changes != nullptr &&
@@ -247,7 +246,6 @@ void Flush(fuse_req_t request, fuse_ino_t, fuse_file_info* info) {
   const bool had_locks = locks.HasAny(locked) &&
                          (handle->access() != WriteAccess::kNone ||
                           std::ranges::any_of(state.HandlesOf(handle->node()), has_locked_here));
-  handle->SetClosedAt(state.clock.Monotonic());
   handle->ForgetRecordLocks(info->lock_owner);
   // Every child that exits closes an inherited descriptor, which must not end its parent's line.
   handle->QueueRemainder(had_locks ? std::nullopt : std::optional(info->lock_owner));

@@ -15,6 +15,7 @@
 #include "fuse/ops/operations.h"
 #include "fuse/ops/outage_guard.h"
 #include "fuse/ops/own_remainders.h"
+#include "fuse/ops/page_fills.h"
 #include "fuse/ops/reply.h"
 
 namespace appendfs::fuse {
@@ -81,14 +82,16 @@ void AddHandle(fuse_req_t request, InodeId node, std::shared_ptr<File> file, Wri
   }
   state.AddHandle(info->fh, handle);
   info->direct_io = 1;
-  info->keep_cache = 0;
+  // To drop the pages, the kernel would make a logger wait for those that a reader has locked.
+  info->keep_cache = (info->flags & O_ACCMODE) == O_WRONLY;
   // Request a flush for every close(2), even of a read-only file, because it releases the process's
   // record locks.
   info->noflush = 0;
 }
 
 // Switches a new handle to the kernel's page cache if its file can never grow, and no write can
-// pass through its node.
+// pass through its node. A read through the page cache cannot wait for the end of an outage, so a
+// handle that is opened in one keeps direct I/O.
 absl::Status UsePageCacheIfFinal(MountState& state, fuse_file_info* info) {
   const std::shared_ptr<FileHandle> handle = state.files.Find(info->fh);
   if (AsDeferred(handle->file()) != nullptr) return absl::OkStatus();
@@ -104,7 +107,9 @@ absl::Status UsePageCacheIfFinal(MountState& state, fuse_file_info* info) {
   if (!final_size) final_size = status.size;
   status.inode = handle->node();
   const InodeMap::CacheMode mode = state.inodes.ChooseCacheMode(status, *final_size);
-  if (mode == InodeMap::CacheMode::kDirect) return absl::OkStatus();
+  if (mode != InodeMap::CacheMode::kKeep) handle->write_state().filled_bytes = 0;
+  if (mode == InodeMap::CacheMode::kDirect || !CanFillPromptly(state, *handle, *final_size))
+    return absl::OkStatus();
   // Cached reads stop at the kernel's size, which may date from before the last append.
   if (mode == InodeMap::CacheMode::kReload)
     state.invalidate_attributes(state.inodes.ToNode(handle->node()));
@@ -139,8 +144,6 @@ void RemoveHandle(MountState& state, InodeId node, fuse_file_info* info) {
   const std::shared_ptr<FileHandle> handle = state.files.Find(info->fh);
   if (handle == nullptr) return;
   handle->QueueRemainder();
-  if (handle->access() == WriteAccess::kAppend)
-    handle->write_state().last_append_release = state.clock.Monotonic();
   state.RemoveHandle(info->fh);
   state.followers.OnRelease(InodeOfNode(node), info->fh);
   // Each process released its record locks when it closed the file. The remaining locks belong to

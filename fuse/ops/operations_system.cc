@@ -30,6 +30,9 @@ void Init(void* user_data, fuse_conn_info* connection) {
   // while the master is down. Contents change only together with the size, and the kernel drops a
   // file's pages on a size change in any case.
   connection->want &= ~static_cast<unsigned>(FUSE_CAP_AUTO_INVAL_DATA);
+  // With ASYNC_READ, a read-ahead outlives a killed reader, and takes the background slots that
+  // releases need. Nor could the mount see which call it is for. The client has its own read-ahead.
+  connection->want &= ~static_cast<unsigned>(FUSE_CAP_ASYNC_READ);
   // O_TRUNC must reach open and create, so that they can reject it.
   connection->want |= connection->capable &
                       static_cast<unsigned>(FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_PARALLEL_DIROPS);

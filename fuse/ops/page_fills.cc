@@ -1,117 +1,118 @@
 #include "fuse/ops/page_fills.h"
 
-#include <algorithm>
 #include <chrono>
+#include <functional>
+#include <utility>
 
 #include "common/interruption.h"
 #include "fuse/files/page_cache_read.h"
+#include "fuse/ops/outage_guard.h"
 
 namespace appendfs::fuse {
 namespace {
 
-// A program that opens its log for each line counts as a writer for this long after each close.
-constexpr Duration kReopenTime = std::chrono::milliseconds(100);
-// The kernel releases a handle shortly after close(2) has returned.
-constexpr Duration kMaxReleaseDelay = std::chrono::milliseconds(200);
-constexpr Duration kReleasePollInterval = std::chrono::milliseconds(1);
-// The kernel does not report when a request that it has begun is queued, or when a copy has
-// compared a page with the file's size. Each takes microseconds, unless its thread is preempted.
-constexpr Duration kKernelStepTime = std::chrono::milliseconds(50);
+// How long a fill may keep a writer waiting. A host with the option `offline` takes as long to
+// notice an outage.
+constexpr Duration kBriefWait = std::chrono::seconds(2);
+// Each of them occupies a request thread.
+constexpr int kMaxLongFills = 32;
 
-OpenLogs::Handles OtherWriters(MountState& state, const FileHandle& reader) {
-  return state.HandlesOf(reader.node(), [&](const FileHandle& other) {
-    return &other != &reader && other.node() == reader.node() &&
-           other.access() != WriteAccess::kNone;
-  });
+absl::Status SlowFillError() {
+  return WithErrnoOf(v1::INPUT_OUTPUT, MakeError(v1::INTERRUPTED, "the cluster is not responding"));
 }
 
-bool HasNoWriter(MountState& state, const FileHandle& reader, Duration idle_time) {
-  return OtherWriters(state, reader).empty() &&
-         reader.write_state().last_append_release.load() <= state.clock.Monotonic() - idle_time;
-}
-
-// Waits only for handles that are being released, because the kernel makes a writer that is in use
-// wait for the page.
-bool AwaitNoWriter(MountState& state, const FileHandle& reader, Duration idle_time) {
-  const Duration start = state.clock.Monotonic();
-  while (!HasNoWriter(state, reader, idle_time)) {
-    const Duration now = state.clock.Monotonic();
-    const auto is_in_use = [&](const std::shared_ptr<FileHandle>& writer) {
-      return writer->closed_at() < now - kMaxReleaseDelay;
-    };
-    if (now >= start + idle_time + kMaxReleaseDelay ||
-        std::ranges::any_of(OtherWriters(state, reader), is_in_use) ||
-        !SleepUnlessInterrupted(kReleasePollInterval))
-      return false;
-  }
-  return true;
-}
-
-absl::Status WrittenHereError() {
-  return MakeError(v1::INVALID, "the file is being written on this host: use read(2)");
-}
-
-absl::Status AdmitCopy(MountState& state, FileHandle& handle, Duration idle_time) {
-  const bool is_allowed = AwaitNoWriter(state, handle, idle_time);
-  handle.SetCopying(is_allowed ? FileHandle::Copying::kAllowed : FileHandle::Copying::kRefused);
-  return is_allowed ? absl::OkStatus() : WrittenHereError();
-}
-
-// A mapping cannot fall back, and needs no refusal: mmap(2) drops the cached pages, so it gets all
-// bytes below the size that its program has seen. The exceptions are a size that has counted lines
-// which a rotation took, and a copy that could find the padded page.
-absl::Status AdmitPaddedMapping(MountState& state, const FileHandle& handle, uint64_t end) {
-  const auto is_copying = [&](const FileHandle& other) {
-    return other.node() == handle.node() && other.copying() == FileHandle::Copying::kRefused;
+// Interrupts `read` after kBriefWait, or if `may_go_on` then allows it, after kMaxLockedWait.
+absl::StatusOr<Buffer> ReadWithinLimit(MountState& state, std::function<bool()> may_go_on,
+                                       absl::FunctionRef<absl::StatusOr<Buffer>()> read) {
+  const auto limit = std::make_shared<Interruption>();
+  const auto expire = [running = std::weak_ptr(limit)] {
+    if (const std::shared_ptr<Interruption> one = running.lock()) one->Fire(SlowFillError());
   };
-  const bool is_safe = end >= state.inodes.PromisedSize(handle.node()) &&
-                       state.HandlesOf(handle.node(), is_copying).empty();
-  return is_safe ? absl::OkStatus() : WrittenHereError();
+  state.call_timers->PostAfter(
+      kBriefWait, [&timers = *state.call_timers, expire, may_go_on = std::move(may_go_on),
+                   running = std::weak_ptr(limit)] {
+        if (running.expired() || !may_go_on()) return expire();
+        timers.PostAfter(OutageGuard::kMaxLockedWait - kBriefWait, expire);
+      });
+  // A caught signal must not end the fill, because a mapping would turn that into SIGBUS.
+  const OnInterruption forward([limit, call = CallScope::Current()] {
+    if (GetCallerSignalState(call->caller) != CallerSignalState::kSignaled)
+      limit->Fire(call->interruption.status());
+  });
+  const InterruptionScope scope(limit.get());
+  absl::StatusOr<Buffer> bytes = read();
+  return bytes.ok() || !limit->fired() ? bytes : limit->status();
 }
 
-// Reads the last page for a copy that was admitted before a writer came. The kernel lets no write
-// begin while this fill has the page locked, and drops the page before the next one.
-absl::StatusOr<Buffer> FillBesideWriter(FileHandle& handle, File& file, uint64_t offset,
-                                        size_t size, Duration begun) {
-  if (!SleepUnlessInterrupted(kKernelStepTime)) return InterruptionStatus();
-  InodeWriteState& writes = handle.write_state();
-  writes.has_padded_page = true;
-  APPENDFS_ASSIGN_OR_RETURN(Buffer bytes, ReadToEndForPageCache(file, offset, size));
-  // The kernel's size may count an unfinished line. A short reply lowers it, unless a write has
-  // ended since the kernel made this request.
-  if (bytes.size() == size || writes.kernel_size() <= offset + bytes.size() ||
-      writes.last_write.load() < begun - kKernelStepTime)
-    return bytes;
-  return WrittenHereError();
+// Returns when the cluster delivers these bytes, or after the mount's timeout.
+absl::Status AwaitBytes(MountState& state, const std::shared_ptr<FileHandle>& handle,
+                        uint64_t offset, size_t size) {
+  if (const std::optional<uint64_t> final_size = handle->cached_size())
+    return ReadForPageCache(handle->file(), *final_size, offset, size).status();
+  APPENDFS_ASSIGN_OR_RETURN(const auto file, state.FileToRead(handle->node(), handle));
+  return ReadAfterQueue(*file, FileOffset(offset), size).status();
+}
+
+absl::Status GrowingFileError() {
+  return MakeError(v1::INVALID, "the file can still grow: use read(2)");
 }
 
 }  // namespace
 
-absl::Status CheckMayBeginCopy(MountState& state, const FileHandle& handle) {
-  if (state.offline == nullptr || handle.copying() == FileHandle::Copying::kAllowed ||
-      state.offline->OutageAge() == Duration::zero() || !CurrentCaller().MayBeCopying())
-    return absl::OkStatus();
-  return MakeError(v1::INVALID, "the cluster is unreachable: use read(2)");
-}
-
-void AwaitPaddedPage(MountState& state, InodeWriteState& file) {
-  file.last_write = state.clock.Monotonic();
-  if (file.has_padded_page.exchange(false)) SleepUnlessInterrupted(kKernelStepTime);
-}
-
-absl::StatusOr<Buffer> FillGrowingPages(MountState& state, FileHandle& handle, File& file,
-                                        uint64_t offset, size_t size, int open_flags) {
-  // The kernel lets no program write to a file that is being executed.
-  if (IsOpenForExec(open_flags)) return ReadToEndForPageCache(file, offset, size);
+void ServeFill(fuse_req_t request, const std::shared_ptr<FileHandle>& handle, uint64_t offset,
+               size_t size, absl::FunctionRef<absl::StatusOr<Buffer>()> read) {
+  MountState& state = StateOf(request);
+  std::atomic<int>& stalled_fills = handle->write_state().stalled_fills;
+  if (stalled_fills > 0) return ReplyRead(request, SlowFillError());
+  ++state.running_fills;
+  const auto may_go_on = [&state, node = handle->node()] {
+    return !state.inodes.HasWriter(node) && state.running_fills <= kMaxLongFills;
+  };
   const Duration begun = state.clock.Monotonic();
-  if (HasNoWriter(state, handle, kReopenTime)) handle.SetCopying(FileHandle::Copying::kAllowed);
-  if (handle.copying() != FileHandle::Copying::kAllowed && CurrentCaller().MayBeCopying())
-    APPENDFS_RETURN_IF_ERROR(AdmitCopy(state, handle, kReopenTime));
-  APPENDFS_ASSIGN_OR_RETURN(Buffer bytes, ReadToEndForPageCache(file, offset, size));
-  if (bytes.size() == size || HasNoWriter(state, handle, Duration::zero())) return bytes;
-  if (CurrentCaller().MayBeCopying()) return FillBesideWriter(handle, file, offset, size, begun);
-  APPENDFS_RETURN_IF_ERROR(AdmitPaddedMapping(state, handle, offset + bytes.size()));
-  return bytes;
+  const absl::StatusOr<Buffer> bytes = ReadWithinLimit(state, may_go_on, read);
+  const bool stays = !bytes.ok() && state.clock.Monotonic() - begun >= kBriefWait &&
+                     state.running_fills <= kMaxLongFills;
+  stalled_fills += stays;
+  if (bytes.ok()) handle->write_state().filled_bytes += bytes->size();
+  ReplyRead(request, bytes);
+  if (stays) AwaitBytes(state, handle, offset, size).IgnoreError();
+  stalled_fills -= stays;
+  --state.running_fills;
+}
+
+bool CanFillPromptly(MountState& state, const FileHandle& handle, uint64_t final_size) {
+  InodeWriteState& file = handle.write_state();
+  const auto read = [&]() -> absl::StatusOr<Buffer> {
+    // A bucket can be slow at any offset, and the first chunk gets there first.
+    APPENDFS_ASSIGN_OR_RETURN(const bool is_hot, handle.file().HasReplicaAt(FileOffset(0)));
+    // Another reader's read-ahead is least likely to have the last byte.
+    return is_hot ? ReadForPageCache(handle.file(), final_size, final_size - 1, 1)
+                  : SlowFillError();
+  };
+  const auto never = [] { return false; };
+  if (file.stalled_fills == 0 &&
+      (file.filled_bytes >= final_size || ReadWithinLimit(state, never, read).ok()))
+    return true;
+  file.filled_bytes = 0;  // an open with direct I/O drops the pages
+  return false;
+}
+
+absl::Status CheckIsForMapping(FileHandle& handle, int open_flags) {
+  const bool may_be_copy = !IsOpenForExec(open_flags) && CurrentCaller().MayBeCopying();
+  handle.SetTriesToCopy(may_be_copy);
+  return may_be_copy ? GrowingFileError() : absl::OkStatus();
+}
+
+// mmap(2) drops the cached pages, so a mapping gets all bytes below the size that its program has
+// seen, unless that size has counted lines which a rotation took. A copy that is tried again would
+// find the page without a request.
+absl::Status CheckMayPad(MountState& state, InodeId node, uint64_t end) {
+  const auto tries_to_copy = [node](const FileHandle& handle) {
+    return handle.node() == node && handle.tries_to_copy();
+  };
+  const bool is_safe =
+      end >= state.inodes.PromisedSize(node) && state.HandlesOf(node, tries_to_copy).empty();
+  return is_safe ? absl::OkStatus() : GrowingFileError();
 }
 
 }  // namespace appendfs::fuse

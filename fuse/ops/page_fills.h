@@ -1,24 +1,31 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 
-#include "fuse/state/mount_state.h"
+#include "fuse/ops/reply.h"
 
+// A fill is the kernel's request to read into the page cache. It serves each read of a final file.
+// For a file that can still grow, it serves mappings, and on many kernels also copies (splice(2),
+// sendfile(2), copy_file_range(2)). docs/design/caching.md has the reasons for the rules.
 namespace appendfs::fuse {
 
-// Serves a request to fill the page cache from a file that can still grow. The kernel sends those
-// for splice(2), sendfile(2), copy_file_range(2) and private mappings, even with direct I/O.
-//
-// It pads the last page with zeros, and a write through the same node raises the size over them.
-// So while the node has another writable handle, a copy fails with INVALID. cat and cp then fall
-// back to read(2), but only if their first call has failed. A writer that comes later therefore
-// takes turns with the copy's last page (docs/design/caching.md). Blocks.
-absl::StatusOr<Buffer> FillGrowingPages(MountState& state, FileHandle& handle, File& file,
-                                        uint64_t offset, size_t size, int open_flags);
-// Call it before anything that waits. During an outage, it makes a copy fall back to read(2), which
-// can wait for the cluster without blocking the log's writers.
-absl::Status CheckMayBeginCopy(MountState& state, const FileHandle& handle);
-// Call it before each write. It gives a copy that has just got a padded page the time to use it.
-void AwaitPaddedPage(MountState& state, InodeWriteState& file);
+// Replies to a fill with the result of `read`, but never waits through an outage: the kernel has
+// locked the pages, and opens and writes of the file wait for them without taking signals. After a
+// fill has timed out, this thread stays to wait for the same bytes, and the file's other fills fail
+// at once meanwhile.
+void ServeFill(fuse_req_t request, const std::shared_ptr<FileHandle>& handle, uint64_t offset,
+               size_t size, absl::FunctionRef<absl::StatusOr<Buffer>()> read);
+
+// Returns true if a final file is cached, or its bytes arrive promptly. Otherwise a new handle must
+// bypass the page cache, so that its reads can wait.
+bool CanFillPromptly(MountState& state, const FileHandle& handle, uint64_t final_size);
+
+// Refuses a fill for a copy of a file that can still grow. The kernel pads the last page with
+// zeros, and copies those if the size rises at that moment. The refusal cannot wait for the last
+// page, because cat and cp fall back to read(2) only if their first call fails.
+absl::Status CheckIsForMapping(FileHandle& handle, int open_flags);
+// Checks that a mapping may get a padded page, with which the file ends at `end`.
+absl::Status CheckMayPad(MountState& state, InodeId node, uint64_t end);
 
 }  // namespace appendfs::fuse

@@ -34,6 +34,14 @@ void ReplyStatus(fuse_req_t request, const absl::Status& status) {
   fuse_reply_err(request, ToErrno(status));
 }
 
+void ReplyRead(fuse_req_t request, const absl::StatusOr<Buffer>& bytes) {
+  if (bytes.ok())
+    fuse_reply_buf(request, bytes->data(), bytes->size());
+  else
+    fuse_reply_err(request,
+                   HasReason(bytes.status(), v1::NO_ENTRY) ? ESTALE : ToErrno(bytes.status()));
+}
+
 void ReplyStale(fuse_req_t request) {
   StateOf(request).pins.BeginRetry(fuse_req_ctx(request)->pid);
   fuse_reply_err(request, ESTALE);

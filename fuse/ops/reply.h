@@ -32,6 +32,9 @@ void ReplyStatus(fuse_req_t request, const absl::Status& status);
 // which makes the kernel repeat the lookup. A program that opens a file while another file is
 // renamed over it then gets the new file.
 void ReplyInodeStatus(fuse_req_t request, const absl::Status& status);
+// Replies to a read. NO_ENTRY becomes ESTALE: a file can be gone although it is open, because
+// expiry ignores the opens of rotated files.
+void ReplyRead(fuse_req_t request, const absl::StatusOr<Buffer>& bytes);
 // Replies with ESTALE, and pins the lookups of the kernel's retry (LookupPins).
 void ReplyStale(fuse_req_t request);
 

@@ -151,6 +151,7 @@ struct MountState {
                                 HandleJournal(*journal, handle).SaveFollower(size);
                             }};
   std::atomic<int> waiting_followers = 0;  // requests that RetryForFollower is retrying
+  std::atomic<int> running_fills = 0;      // threads in ServeFill
   SpoolMonitor spool;
   const std::unique_ptr<InheritedDescriptors> inherited;  // null without a spool
   const std::unique_ptr<SyncedLines> synced_lines =

@@ -49,6 +49,7 @@ TEST(CallerTest, Pwritev2_OverridesTheDescriptorsFlag) {
 TEST(CallerTest, FaultsOfAMapping_AreNoCopy) {
   EXPECT_FALSE(Caller(7, SystemCall::Parse("-1 0x7ffc 0x401\n")).MayBeCopying());
   EXPECT_FALSE(CallerIn(SYS_mmap, "0x0 0x1 0x1 0x8002 0x3 0x0").MayBeCopying());
+  EXPECT_TRUE(CallerIn(SYS_readahead, "0x3 0x0 0x1000 0x0 0x0 0x0").MayBeCopying());
   EXPECT_TRUE(CallerIn(SYS_splice, "0x3 0x0 0x4 0x0 0x1 0x0").MayBeCopying());
 }
 

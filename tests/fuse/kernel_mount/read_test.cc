@@ -44,27 +44,13 @@ TEST_F(KernelMountTest, Mmap_SharedWorksOnAReadOnlyMount) {
   close(fd);
 }
 
-TEST_F(KernelMountTest, SendfileAfterStat_SendsWhatWasAppended) {
-  Create("a", "one\n");
-  const InodeId inode = InodeOf("a");
+TEST_F(KernelMountTest, Sendfile_FileCanGrow_IsRefusedAtItsFirstPage) {
+  Create("a", std::string(1'000'000, 'x'));
   const int fd = Open("a", O_RDONLY);
   int pipes[2];
   ASSERT_EQ(pipe(pipes), 0);
-  char bytes[100];
-  std::string expected = "one\n";
-  for (int i = 0; i < 100; ++i) {
-    struct stat status = {};
-    EXPECT_EQ(fstat(fd, &status), 0);
-    off_t offset = 0;
-    const auto size = static_cast<ssize_t>(expected.size());
-    ASSERT_EQ(sendfile(pipes[1], fd, &offset, 1000), size);
-    std::string sent;
-    while (sent.size() < expected.size())
-      sent.append(bytes, static_cast<size_t>(read(pipes[0], bytes, sizeof(bytes))));
-    EXPECT_EQ(sent, expected);
-    client_.AppendElsewhere(inode, "two\n");
-    expected += "two\n";
-  }
+  EXPECT_EQ(sendfile(pipes[1], fd, nullptr, 1000), -1);
+  EXPECT_EQ(errno, EINVAL);
   close(pipes[0]);
   close(pipes[1]);
   close(fd);

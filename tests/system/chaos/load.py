@@ -90,7 +90,7 @@ class Load:
         self._write(first, "split", *how, "writev", "--batch", "600", "--pace", "0.5", size=32)
         # A part is as large as a chunk here, so another writer of the file could starve it.
         self._write(second, "long", *how, "write", "--batch", "288", "--pace", "3", size=4096)
-        self._read(second, "split", "--sendfile")
+        self._read(second, "split", "--map")
 
     def shared_file(self, mount):
         """Returns a file that a clone of this mount appends to: its path there, and its name."""

@@ -1,6 +1,6 @@
 """Reads a growing file again and again, as its own process.
 
-    reader.py FILE REPORT --stop STOP [--follow] [--sendfile]
+    reader.py FILE REPORT --stop STOP [--follow] [--map]
 
 It opens the file every time, or keeps it open as `tail -f` does. What it saw must stay: the
 size never shrinks, every end seen is the end of a line, every line is whole. REPORT gets one JSON
@@ -10,9 +10,11 @@ took, what].
 """
 
 import argparse
+import contextlib
 import errno
 import hashlib
 import json
+import mmap
 import os
 import sys
 import tempfile
@@ -27,8 +29,8 @@ PART = 1 << 20
 
 
 class Reader:
-    def __init__(self, path, follow, sendfile=False):
-        self._sendfile = sendfile
+    def __init__(self, path, follow, maps=False):
+        self._maps = maps
         self.path, self.seen, self.digest = path, 0, hashlib.sha256()
         self.looks, self.errors = [], []
         self._follow, self._file = follow, None
@@ -59,20 +61,15 @@ class Reader:
         named = os.stat(self.path).st_size
         size = os.fstat(file.fileno()).st_size
         assert size >= named >= self.seen, f"stat says {named}, {size} after {self.seen} were read"
-        if self._sendfile:
-            # After a local append, the kernel's size may lie within another host's line.
-            with tempfile.TemporaryFile() as copy:
-                done, retries = self.seen, 5
-                while done < size:
-                    count = os.sendfile(copy.fileno(), file.fileno(), done, size - done)
-                    done += count
-                    if count == 0:
-                        # The kernel does not keep a size that it fetched during a local write.
-                        retries -= 1
-                        assert retries > 0, f"sendfile ends at {done}, stat said {size}"
-                        os.fstat(file.fileno())
+        if self._maps and size > self.seen:
+            # After a local append, the kernel's size may lie within another host's line. A write
+            # gets EFAULT where a load would get SIGBUS.
+            with mmap.mmap(file.fileno(), size, mmap.MAP_PRIVATE, mmap.PROT_READ) as pages, \
+                    memoryview(pages) as view, tempfile.TemporaryFile() as copy:
+                with contextlib.suppress(OSError):
+                    os.write(copy.fileno(), view[self.seen:])
                 part = os.pread(copy.fileno(), size - self.seen, 0)
-            assert b"\0" not in part, f"sendfile has copied zeros before {size}"
+            assert b"\0" not in part, f"a mapping has zeros before {size}"
             part = part[:part.rfind(b"\n") + 1]
             return self.seen + len(part), part
         file.seek(self.seen)
@@ -88,9 +85,9 @@ def main():
     parser.add_argument("report")
     parser.add_argument("--stop", required=True)
     parser.add_argument("--follow", action="store_true")
-    parser.add_argument("--sendfile", action="store_true")
+    parser.add_argument("--map", action="store_true")
     arguments = parser.parse_args()
-    reader, wrong = Reader(arguments.file, arguments.follow, arguments.sendfile), None
+    reader, wrong = Reader(arguments.file, arguments.follow, arguments.map), None
     while not wrong and not os.path.exists(arguments.stop):
         begin = time.monotonic()
         try:

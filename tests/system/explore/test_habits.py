@@ -13,7 +13,7 @@ from explore.habits.trial import compare_bytes
 
 SEQUENCES = (
     "rotation,listing,upgrade,backup,chmod,outage",
-    "rotation,expiry,kill_in_outage",
+    "rotation,mapping,killed_readers,expiry,kill_in_outage",
     "distance,grep,splice,listing_in_outage,long_outage",
     "kill,failover,busy_rotation,compression,quota",
 )

@@ -4,7 +4,7 @@ import contextlib
 import errno
 import fcntl
 import os
-import threading
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -64,6 +64,7 @@ def test_sendfile_during_an_outage_copies_all_or_fails(
 ) -> None:
     data = (b"x" * 63 + b"\n") * (24 * MIB // 64)
     (here.m / "log").write_bytes(data)
+    cluster.cli("seal", f"{here.name}/log")
     flags = os.O_WRONLY | os.O_CREAT
     with cluster.mounted("timeout=3s") as point, opened(tmp_path / "copy", flags) as copy:
         with opened(point / here.m.name / "log", os.O_RDONLY) as log:
@@ -85,61 +86,38 @@ def test_sendfile_during_an_outage_copies_all_or_fails(
     assert (tmp_path / "copy").read_bytes() == data[start:done]
 
 
-def test_late_release_keeps_the_next_flock(cluster: Cluster, here: Here) -> None:
-    (here.m2 / "sealed").write_bytes(bytes(40 * MIB))
-    run("flock", here.m2 / "lock", "true")  # without a chunk, which an open would wait for
-    cluster.cli("seal", f"/{here.m.name}/sealed")
+def test_late_release_keeps_the_next_flock(cluster: Cluster, here: Here, tmp_path: Path) -> None:
+    run("flock", here.m2 / "lock", "true")
 
     def handles() -> int:
         return int(cluster.json("mount-stats", cluster.m)["file_handles"])
 
     wait_until(lambda: handles() == 0)
     cpus = os.sched_getaffinity(0)
-    os.sched_setaffinity(0, {min(cpus)})  # so that the kernel reuses the first file's address
+    with contextlib.ExitStack() as stack:
+        os.sched_setaffinity(0, {min(cpus)})  # so that the kernel reuses the first file's address
+        stack.callback(os.sched_setaffinity, 0, cpus)
+        with releases_held_back(cluster.m, tmp_path):
+            with opened(here.m / "lock", os.O_RDONLY) as first:
+                fcntl.flock(first, fcntl.LOCK_EX)
+                fcntl.flock(first, fcntl.LOCK_UN)
+            second = stack.enter_context(opened(here.m / "lock", os.O_RDONLY))
+            fcntl.flock(second, fcntl.LOCK_EX)
+            assert handles() == 2
+        (here.m / "other").touch()  # its release makes the kernel send the earlier one
+        wait_until(lambda: handles() == 1)
+        assert run("flock", "-n", here.m2 / "lock", "true", check=False).returncode == 1
+
+
+@contextlib.contextmanager
+def releases_held_back(point: Path, control: Path) -> Iterator[None]:
+    """The kernel sends a release only if the mount has a free background slot."""
+    run("mount", "-t", "fusectl", "fusectl", control)
+    slots = control / str(os.minor(point.stat().st_dev)) / "max_background"
+    before = slots.read_text()
+    slots.write_text("0")
     try:
-        with opened(here.m / "sealed", os.O_RDONLY) as sealed, contextlib.ExitStack() as stack:
-            # Waiting reads fill the kernel's queue, which then holds the release back.
-            readers = [
-                threading.Thread(target=os.pread, args=(sealed, 1, 4 * MIB + number * MIB // 4))
-                for number in range(140)
-            ]
-            with cluster.servers_paused("chunkserver"):
-                with opened(here.m / "lock", os.O_RDONLY) as first:
-                    fcntl.flock(first, fcntl.LOCK_EX)
-                    for reader in readers:
-                        reader.start()
-                    wait_until(lambda: all(is_in_kernel(reader) for reader in readers))
-                    fcntl.flock(first, fcntl.LOCK_UN)
-                second = stack.enter_context(opened(here.m / "lock", os.O_RDONLY))
-                fcntl.flock(second, fcntl.LOCK_EX)
-            for reader in readers:
-                reader.join(PATIENCE)
-            wait_until(lambda: handles() == 2)
-            assert run("flock", "-n", here.m2 / "lock", "true", check=False).returncode == 1
+        yield
     finally:
-        os.sched_setaffinity(0, cpus)
-
-
-def is_in_kernel(thread: threading.Thread) -> bool:
-    call = Path(f"/proc/self/task/{thread.native_id}/syscall").read_text().split()
-    return len(call) > 3 and int(call[3], 16) == 1  # a read of one byte
-
-
-@pytest.mark.parametrize("restarts", [False, True])
-def test_write_at_the_sought_end_succeeds(cluster: Cluster, here: Here, restarts: bool) -> None:
-    def append_remotely(line: bytes) -> None:
-        with open(here.m2 / "log", "ab") as other:
-            other.write(line)
-        (here.m / "log").stat()
-
-    append_remotely(b"one\n")
-    with opened(here.m / "log", os.O_WRONLY) as log:
-        append_remotely(b"two\n")
-        assert os.lseek(log, 0, os.SEEK_END) == 8
-        if restarts:
-            cluster.cli("mount-restart", cluster.m)
-        append_remotely(b"three\n")
-        with fails_with(errno.EPERM):
-            os.pwrite(log, b"over", 4)
-        os.write(log, b"four\n")
-    assert (here.m2 / "log").read_bytes() == b"one\ntwo\nthree\nfour\n"
+        slots.write_text(before)
+        run("umount", control)

@@ -215,7 +215,8 @@ def test_syncs_of_the_page_cache(here):
 @call("copy_file_range")
 def test_copy_file_range(here):
     data = random.randbytes(300_000)
-    (here.m / "from").write_bytes(data)
+    (here.m2 / "from").write_bytes(data)
+    here.cluster.cli("seal", f"{here.name}/from")
     with opened(here.m / "from", os.O_RDONLY) as source:
         with opened(here.m / "to", NEW) as target:
             while os.copy_file_range(source, target, 1 << 20):
@@ -229,6 +230,7 @@ def test_copy_file_range(here):
 @call("sendfile, splice from a file")
 def test_bytes_go_into_pipes_and_sockets(here):
     (here.m / "f").write_bytes(b"x" * 50_000)
+    here.cluster.cli("seal", f"{here.name}/f")
     here_end, there_end = socket.socketpair()
     reader, writer = os.pipe()
     with opened(here.m2 / "f", os.O_RDONLY) as fd, here_end, there_end:
@@ -241,18 +243,11 @@ def test_bytes_go_into_pipes_and_sockets(here):
 
 
 @call("sendfile, splice from a file")
-def test_copies_of_what_another_mount_appends(here, tmp_path):
-    with opened(here.m / "f", APPEND) as writer, open(tmp_path / "copy", "wb") as copy:
-        with opened(here.m2 / "f", os.O_RDONLY) as reader:
-            copied = 0
-            for i in range(200):
-                os.write(writer, b"%06d\n" % i)
-                os.fsync(writer)
-                size = os.fstat(reader).st_size
-                assert size == 7 * (i + 1)
-                copied += os.sendfile(copy.fileno(), reader, copied, 1 << 20)
-                assert copied == size
-    assert (tmp_path / "copy").read_bytes() == b"".join(b"%06d\n" % i for i in range(200))
+def test_no_copy_of_a_file_that_can_grow(here, tmp_path):
+    (here.m / "f").write_bytes(b"x" * 50_000)
+    with opened(here.m2 / "f", os.O_RDONLY) as reader, open(tmp_path / "copy", "wb") as copy:
+        with fails_with(errno.EINVAL):
+            os.sendfile(copy.fileno(), reader, 0, 1000)
 
 
 @call("sendfile, splice to a file")

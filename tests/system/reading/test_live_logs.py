@@ -11,8 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from cluster import PATIENCE
+from harness.held_readers import held_reader
 from harness.here import Here
-from harness.logs import opened, write_synced
+from harness.logs import append_synced, opened, write_synced
 from harness.offline_host import logger_host
 from tools import daemon, fails_with, run, wait_until
 
@@ -82,12 +84,17 @@ COPIERS: dict[str, Callable[[Path, Path], object]] = {
 }
 
 
+@pytest.mark.parametrize("is_local", [True, False], ids=["local", "remote"])
 @pytest.mark.parametrize("call", ["sendfile", "splice", "copy_file_range"])
-def test_first_splice_beside_a_local_writer_is_refused(log: Path, call: str) -> None:
-    with opened(log) as writer, opened(log.with_name("copy"), os.O_WRONLY | os.O_CREAT) as copy:
+def test_first_splice_of_a_live_log_is_refused(
+    here: Here, log: Path, call: str, is_local: bool
+) -> None:
+    with opened(log if is_local else here.m2 / log.name) as writer, \
+            opened(log.with_name("copy"), os.O_WRONLY | os.O_CREAT) as copy:
         write_synced(writer, LINE)
         with opened(log, os.O_RDONLY) as reader:
             assert os.fstat(reader).st_size == len(LINE)
+            os.posix_fadvise(reader, 0, 0, os.POSIX_FADV_WILLNEED)  # must not cache the last page
             with fails_with(errno.EINVAL):
                 if call == "copy_file_range":
                     os.copy_file_range(reader, copy, 100)
@@ -107,21 +114,29 @@ def test_copies_beside_a_local_writer_are_prefixes(log: Path, tmp_path: Path, co
             assert len(data) >= size and data.count(0) == 0 and expected.startswith(data)
 
 
-def test_sendfile_follows_a_log_that_another_host_writes(here: Here, log: Path) -> None:
-    with opened(here.m2 / log.name) as writer, opened(log, os.O_RDONLY) as reader:
-        for count in range(20):
-            write_synced(writer, LINE)
-            assert os.fstat(reader).st_size == (count + 1) * len(LINE)
-            assert send(reader, count * len(LINE)) == LINE
+def test_sendfile_is_refused_until_the_log_is_rotated(here: Here, log: Path) -> None:
+    """A closed log can be opened again at any moment, on any host."""
+    append_synced(here.m2 / log.name, LINE)
+    with opened(log, os.O_RDONLY) as reader, fails_with(errno.EINVAL):
+        send(reader)
+    here.cluster.cli("rotate", f"{here.name}/{log.name}", "--now")
+    with opened(next(log.parent.glob("app.log.2*")), os.O_RDONLY) as reader:
+        assert send(reader) == LINE
 
 
-def test_sendfile_works_right_after_the_writer_has_closed(log: Path) -> None:
-    """The kernel tells the mount of the last close only after the call has returned."""
-    for count in range(1, 101):
-        with opened(log) as writer:
-            os.write(writer, LINE)
-        with opened(log, os.O_RDONLY) as reader:
-            assert send(reader) == count * LINE
+def test_refused_sendfile_finds_no_padded_page_of_a_mapping(log: Path) -> None:
+    append_synced(log, LINE)
+    with held_reader("map", log) as mapper, opened(log, os.O_RDONLY) as reader:
+        with fails_with(errno.EINVAL):
+            send(reader)
+        mapper.start()
+        mapper.process.wait(PATIENCE)
+        with fails_with(errno.EINVAL):
+            send(reader)
+        assert os.read(reader, 100) == LINE
+        with held_reader("map", log) as mapper:
+            mapper.start()
+            assert mapper.process.wait(PATIENCE) == 0
 
 
 @pytest.mark.parametrize("flags, use", [(0, "mapped[:]"), (0, "mapped"),

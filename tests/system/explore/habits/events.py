@@ -14,6 +14,7 @@ from explore.habits.neighbours import copy_with_sendfile, copy_with_splice, stea
 from explore.habits.programs import HABITS
 from explore.habits.trial import Trial
 from explore.habits.writers import LOG_GROUP, LOG_MODE, Writer
+from harness.held_readers import WAYS, held_reader
 from harness.logs import opened
 from harness.processes import kill_daemon
 from tools import daemon, run, wait_until
@@ -21,6 +22,8 @@ from tools import daemon, run, wait_until
 COPIES = 5
 MAX_BUSY_ROUNDS = 8
 MAX_GREP_SECONDS = 15
+MAX_KILL_SECONDS = 20
+READ_HABITS = ("append", "open_each_line", "redirect_blocks")
 ROUND_TRIP_SECONDS = 0.02
 SPLICE_SECONDS = 5
 EVENTS: dict[str, Callable[[Trial], None]] = {}
@@ -277,12 +280,59 @@ def splice(trial: Trial) -> None:
             trial.differs(name, "splice returns bytes that are not in the log")
     with steady_writer(log := trial.on_host / "steady"):
         end, zeros = time.monotonic() + SPLICE_SECONDS, 0
+        remote = trial.fleet.plain.point / trial.local.name / log.name
         while not zeros and time.monotonic() < end:
-            zeros = copy_with_splice(log).count(0)
+            zeros = copy_with_splice(log).count(0) + copy_with_splice(remote).count(0)
     if zeros:
         trial.neighbour_differs(f"splice of a busy log returns {zeros} NUL bytes")
     trial.fleet.await_drained()
     log.unlink()
+
+
+def live_logs(trial: Trial) -> list[Path]:
+    """Returns some logs with lines, on each kind of mount, by the path that their writers use."""
+    def is_suitable(writer: Writer) -> bool:
+        return writer.habit in READ_HABITS and writer.log.stat().st_size > 0
+
+    return [writer.log for writer in trial.writers if is_suitable(writer)]
+
+
+@event
+def mapping(trial: Trial) -> None:
+    """Programs map logs on their writers' hosts, as ag does, during a round."""
+    logs = live_logs(trial)
+    copies = [trial.local / f"mapped{number}" for number in range(len(logs))]
+    with contextlib.ExitStack() as stack:
+        readers = [stack.enter_context(held_reader("map", log, output=copy))
+                   for log, copy in zip(logs, copies)]
+        with trial.writing():
+            for reader in readers:
+                reader.start()
+            results = [reader.process.wait(PATIENCE) for reader in readers]
+    for log, copy, result in zip(logs, copies, results):
+        if result or not (trial.observed / log.name).read_bytes().startswith(copy.read_bytes()):
+            trial.differs(log.name, f"a mapping has other bytes than the log, or fails: {result}")
+
+
+@event
+def killed_readers(trial: Trial) -> None:
+    """Readers of live and rotated logs wait in an outage. The writers go on, and SIGKILL works."""
+    @contextlib.contextmanager
+    def obstacle() -> Iterator[None]:
+        with trial.cluster.servers_paused():
+            for reader in readers:
+                reader.start()
+            yield
+            for reader in readers:
+                reader.process.kill()
+            wait_until(lambda: all(reader.process.poll() is not None for reader in readers),
+                       MAX_KILL_SECONDS, "SIGKILL has ended the readers")
+
+    paths = live_logs(trial)
+    paths += [old for log in paths for old in sorted(log.parent.glob(f"{log.name}.2*"))[:1]]
+    with contextlib.ExitStack() as stack:
+        readers = [stack.enter_context(held_reader(way, path)) for path in paths for way in WAYS]
+        trial.write_during(obstacle())
 
 
 @event

@@ -27,12 +27,13 @@ class Fleet:
     guest: LoggerMount  # it may only append, and its owner is the service's user
     follower: LoggerMount  # its timeout passes many times in a long outage
     locker: LoggerMount  # with `local_lock`, if the release has that option
+    plain: LoggerMount  # without `logger`, so its programs wait in an outage
     # The oracle reads through a third mount, because a lookup changes what a mount knows.
     observer: Path
 
     @property
     def mounts(self) -> tuple[LoggerMount, ...]:
-        return self.host, self.guest, self.locker
+        return self.host, self.guest, self.locker, self.plain
 
     def await_drained(self) -> None:
         for mount in self.mounts:
@@ -58,4 +59,6 @@ def running_fleet() -> Iterator[Fleet]:
                 logger_mount(cluster, "follower", TOP, options="timeout=5s"),
                 logger_mount(cluster, "locker", TOP, options=HOST_OPTIONS + local_lock),
             )]
-        yield Fleet(cluster, link, host, guest, follower, locker, cluster.m / TOP[1:])
+            point = stack.enter_context(cluster.mounted(HOST_OPTIONS, TOP))
+        plain = LoggerMount(cluster, point, cluster.json("mount-stats", point)["pid"])
+        yield Fleet(cluster, link, host, guest, follower, locker, plain, cluster.m / TOP[1:])

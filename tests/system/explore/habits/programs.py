@@ -83,6 +83,7 @@ class Habit(NamedTuple):
     renames: bool = False  # its logs, which a guest may not do
     is_alone_on_host: bool = False  # no other program on its mount writes the shared log
     has_local_locks: bool = False  # it runs on the mount with `local_lock`, which is not a guest
+    needs_logger: bool = False  # mount.appendfs(8) promises its result only with that option
 
 
 HABITS: dict[str, Habit] = {}
@@ -430,7 +431,7 @@ def lifelong_shared_flock(log: Log) -> None:
     write_under_lock(log, fcntl.flock, fcntl.LOCK_SH)
 
 
-@habit(is_shared=True, is_alone_on_host=True)
+@habit(is_shared=True, is_alone_on_host=True, needs_logger=True)
 def sync_blocks(log: Log) -> None:
     """Like rsyslog with `sync`. It pauses only after a whole line."""
     descriptor = log.open(APPEND)
@@ -442,7 +443,7 @@ def sync_blocks(log: Log) -> None:
     os.close(descriptor)
 
 
-@habit(closes_log=True)
+@habit(closes_log=True, needs_logger=True)
 def timer_signal(log: Log) -> None:
     """Opens its log through the C library, because Python would retry after EINTR."""
     libc = ctypes.CDLL(None, use_errno=True)

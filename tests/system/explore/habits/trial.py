@@ -80,8 +80,8 @@ class Trial:
     def write_during(self, obstacle: contextlib.AbstractContextManager[None]) -> None:
         """The obstacle lasts until all programs that need no cluster have finished a round."""
         with obstacle:
-            writers = self._start_round([one for one in self.writers if not one.may_time_out])
-            waiting = [writer for writer in writers if HABITS[writer.habit].needs_cluster]
+            writers = self._start_round([one for one in self.writers if not one.may_fail])
+            waiting = [writer for writer in writers if writer.needs_cluster]
             self._compare_calls([one for one in writers if one not in waiting], MAX_OUTAGE_SECONDS)
         self._compare_calls(waiting)
 

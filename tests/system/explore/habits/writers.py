@@ -19,7 +19,9 @@ from explore.habits.programs import HABITS
 from tools import run
 
 # The user id of the process on the mount, and the one whose permissions it has.
-USERS = {"root": (0, 0), "service": (SERVICE, SERVICE), "guest": (1001, SERVICE)}
+# "plain" is the service's user on the mount without `logger`.
+USERS = {"root": (0, 0), "service": (SERVICE, SERVICE), "guest": (1001, SERVICE),
+         "plain": (SERVICE, SERVICE)}
 LOG_GROUP, LOG_MODE = 1002, 0o660
 
 
@@ -36,9 +38,14 @@ class Writer:
     is_at_quota: bool = False  # a quota may hold its lines back, which sizes then leave out
 
     @property
-    def may_time_out(self) -> bool:
-        """Only the host's timeout is longer than every outage."""
-        return self.user == "guest" and HABITS[self.habit].needs_cluster
+    def needs_cluster(self) -> bool:
+        return self.user == "plain" or HABITS[self.habit].needs_cluster
+
+    @property
+    def may_fail(self) -> bool:
+        """The guest's timeout is shorter than an outage, and a quota needs a spool to wait in."""
+        return (self.user == "guest" and self.needs_cluster
+                or self.user == "plain" and self.is_at_quota)
 
     def differs(self, difference: str) -> None:
         self.difference = self.difference or difference
@@ -89,13 +96,14 @@ def create_writers(fleet: Fleet, local: Path, habits: list[str], variant: int) -
         place.chmod(0o755)
     for habit, (number, user) in itertools.product(habits, enumerate(USERS)):
         if (user == "guest" and (HABITS[habit].renames or HABITS[habit].has_local_locks)
-                or user == "service" and HABITS[habit].is_alone_on_host):
+                or user == "service" and HABITS[habit].is_alone_on_host
+                or user == "plain" and HABITS[habit].needs_logger):
             continue
         name = f"{habit}.log" if HABITS[habit].is_shared else f"{habit}-{user}.log"
         for place in (directory, local):
             create_log(place / name, habit, USERS[user][1])
-        mount = fleet.guest if user == "guest" else fleet.host
-        if HABITS[habit].has_local_locks:
+        mount = {"guest": fleet.guest, "plain": fleet.plain}.get(user, fleet.host)
+        if HABITS[habit].has_local_locks and mount is fleet.host:
             mount = fleet.locker
         is_quiet = (list(HABITS).index(habit) + variant) % len(USERS) == number
         local_log = local / name
