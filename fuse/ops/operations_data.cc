@@ -82,11 +82,15 @@ void FillPages(fuse_req_t request, InodeId node, const std::shared_ptr<FileHandl
         return MakeError(v1::INPUT_OUTPUT, "the size of a sealed file changed");
       return ReadForPageCache(handle->file(), *final_size, offset, size);
     }
+    if (!IsOpenForExec(open_flags))
+      APPENDFS_RETURN_IF_ERROR(CheckNoCopyCanFindPages(state, handle->node()));
     APPENDFS_ASSIGN_OR_RETURN(const auto file, PrepareRead(request, node, handle, offset + size));
     APPENDFS_ASSIGN_OR_RETURN(
         Buffer bytes, ReadToEndForPageCache(*file, offset, size, !IsBlockedByQuota(state, node)));
-    if (bytes.size() < size && !IsOpenForExec(open_flags))
-      APPENDFS_RETURN_IF_ERROR(CheckMayPad(state, handle->node(), offset + bytes.size()));
+    // mmap(2) drops the cached pages, so a mapping gets all bytes below the size that its program
+    // has seen, unless that size has counted lines which a rotation took.
+    if (bytes.size() < size && offset + bytes.size() < state.inodes.PromisedSize(handle->node()))
+      return MakeError(v1::INVALID, "the file ends below its reported size: use read(2)");
     if (state.offline != nullptr && !bytes.empty())
       state.offline->OnSizeReported(state.offline->NumberOf(*file), offset + bytes.size());
     return bytes;
@@ -109,7 +113,7 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
     return may.ok() ? FillPages(request, id, handle, begin, size, info->flags)
                     : ReplyStatus(request, may);
   }
-  handle->SetTriesToCopy(false);
+  handle->SetMayCopy(false);
   const auto read = [&]() -> absl::StatusOr<Buffer> {
     const bool is_blocked = IsBlockedByQuota(state, id);
     if (is_blocked && IsProvisional(state.offline->RealInodeOr(id))) return Buffer();

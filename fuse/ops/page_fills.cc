@@ -99,20 +99,18 @@ bool CanFillPromptly(MountState& state, const FileHandle& handle, uint64_t final
 
 absl::Status CheckIsForMapping(FileHandle& handle, int open_flags) {
   const bool may_be_copy = !IsOpenForExec(open_flags) && CurrentCaller().MayBeCopying();
-  handle.SetTriesToCopy(may_be_copy);
+  handle.SetMayCopy(may_be_copy);
   return may_be_copy ? GrowingFileError() : absl::OkStatus();
 }
 
-// mmap(2) drops the cached pages, so a mapping gets all bytes below the size that its program has
-// seen, unless that size has counted lines which a rotation took. A copy that is tried again would
-// find the page without a request.
-absl::Status CheckMayPad(MountState& state, InodeId node, uint64_t end) {
-  const auto tries_to_copy = [node](const FileHandle& handle) {
-    return handle.node() == node && handle.tries_to_copy();
+absl::Status CheckNoCopyCanFindPages(MountState& state, InodeId node) {
+  const auto may_copy = [node](const FileHandle& one) {
+    return one.node() == node && one.may_copy();
   };
-  const bool is_safe =
-      end >= state.inodes.PromisedSize(node) && state.HandlesOf(node, tries_to_copy).empty();
-  return is_safe ? absl::OkStatus() : GrowingFileError();
+  if (state.HandlesOf(node, may_copy).empty()) return absl::OkStatus();
+  if (state.inodes.HasWriter(node)) return GrowingFileError();
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, state.Stat(node));
+  return status.growing ? GrowingFileError() : absl::OkStatus();
 }
 
 }  // namespace appendfs::fuse

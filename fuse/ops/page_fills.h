@@ -25,7 +25,8 @@ bool CanFillPromptly(MountState& state, const FileHandle& handle, uint64_t final
 // zeros, and copies those if the size rises at that moment. The refusal cannot wait for the last
 // page, because cat and cp fall back to read(2) only if their first call fails.
 absl::Status CheckIsForMapping(FileHandle& handle, int open_flags);
-// Checks that a mapping may get a padded page, with which the file ends at `end`.
-absl::Status CheckMayPad(MountState& state, InodeId node, uint64_t end);
+// Refuses a fill for a mapping of a live log while another handle may be about to copy it, because
+// that copy would find the pages without a request. A later open drops them again.
+absl::Status CheckNoCopyCanFindPages(MountState& state, InodeId node);
 
 }  // namespace appendfs::fuse

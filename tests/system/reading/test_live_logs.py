@@ -124,11 +124,13 @@ def test_sendfile_is_refused_until_the_log_is_rotated(here: Here, log: Path) -> 
         assert send(reader) == LINE
 
 
-def test_refused_sendfile_finds_no_padded_page_of_a_mapping(log: Path) -> None:
+@pytest.mark.parametrize("has_tried", [False, True])
+def test_sendfile_finds_no_page_of_a_mapping(log: Path, has_tried: bool) -> None:
     append_synced(log, LINE)
     with held_reader("map", log) as mapper, opened(log, os.O_RDONLY) as reader:
-        with fails_with(errno.EINVAL):
-            send(reader)
+        if has_tried:
+            with fails_with(errno.EINVAL):
+                send(reader)
         mapper.start()
         mapper.process.wait(PATIENCE)
         with fails_with(errno.EINVAL):
