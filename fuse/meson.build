@@ -40,8 +40,8 @@ fuse_write_lib = static_library('appendfs_fuse_write',
 
 # The options and the shared state of one mount.
 fuse_state_sources = files(
+  'state/default_options.cc',
   'state/inherited_descriptors.cc',
-  'state/logger_option.cc',
   'state/mount_state.cc',
   'state/spool_logger.cc',
   'state/synced_lines.cc')

@@ -42,9 +42,10 @@
 #include "fuse/daemon/mount_process.h"
 #include "fuse/daemon/stop_signals.h"
 #include "fuse/inotify/notifier.h"
+#include "fuse/inotify/notifier_process.h"
 #include "fuse/keeper/keeper.h"
 #include "fuse/kernel/kernel_flags.h"
-#include "fuse/state/logger_option.h"
+#include "fuse/state/default_options.h"
 #include "fuse/state/options.h"
 
 namespace appendfs::fuse {
@@ -208,15 +209,17 @@ void AddOptions(Program& program, CommandLine& line) {
   for (CommandLine::NamedOption& option : line.named)
     program.Add(std::string("--") + option.name, option.value, option.help);
   program.AddFlag("--logger", line.logger,
-                  "Use the options for hosts that write logs: lines, a spool, offline, ack=spool, "
-                  "keep_removed and, where it can work, inotify");
+                  "Keep appends on this host's disk while the cluster is unreachable; stands for "
+                  "a spool, offline and ack=spool");
   program.AddFlag("--lines", line.lines,
-                  "End records at newlines, so that hosts never tear each other's lines");
+                  "End records at newlines, so that hosts never tear each other's lines (default; "
+                  "-o nolines turns it off)");
   program.AddFlag("--allow-other", line.allow_other,
                   "Allow access by other users (default for root)");
   program.AddFlag("--read-only", line.read_only, "Mount read-only");
   program.AddFlag("--inotify", line.inotify,
-                  "Emit inotify events for changes made on other hosts (needs root)");
+                  "Fail if the mount cannot emit inotify events for changes made on other hosts. By "
+                  "default it emits them where it can; -o noinotify turns that off");
   program.AddFlag("--keeper", line.keeper,
                   "Fail if no keeper can run. By default a keeper preserves the open files when "
                   "the daemon crashes or is upgraded; -o nokeeper turns it off");
@@ -285,6 +288,17 @@ void WarnOfIneffectiveOptions(const MountOptions& options) {
     Warn(
         "option inotify delivers no events on a read-only mount before Linux 5.12; mount "
         "without ro, or let the watcher poll");
+}
+
+// Returns an error if the option `inotify` was given, but no notifier can run.
+absl::Status CheckInotifySupport(const MountOptions& options) {
+  absl::Status status = MakeError(v1::ACCESS_DENIED, StrCat("this is uid ", geteuid()));
+  if (geteuid() == 0) status = NotifierProcess(options.mountpoint, options.timeout).Start();
+  // A host's programs must be able to log, even without events.
+  if (status.ok() || (options.logger && geteuid() == 0)) return absl::OkStatus();
+  return MakeError(ReasonOf(status),
+                   StrCat("option inotify needs root outside a user namespace (",
+                          FromAbsl(status.message()), "); mount as root or without the option"));
 }
 
 absl::Status CheckLogDirectory(const MountOptions& options) {
@@ -403,10 +417,11 @@ int Run(const CommandLine& line) {
   absl::Status status;
   if (!line.mount_namespace.empty()) status = EnterMountNamespace(line.mount_namespace);
   if (status.ok()) status = ResolveMountpoint(*options);
-  if (status.ok() && options->logger && !options->remount) {
+  const bool requires_inotify = options->inotify;
+  if (status.ok() && !options->remount) {
     // In another namespace, the notifier might not find this program's libraries.
     const bool can_notify = line.mount_namespace.empty() && CanRunNotifier(options->read_only);
-    status = ExpandLoggerOption(*options, can_notify);
+    status = ApplyDefaultOptions(*options, can_notify);
     if (status.ok()) status = CheckConsistency(*options);
   }
   if (status.ok()) status = CheckLogDirectory(*options);
@@ -420,6 +435,8 @@ int Run(const CommandLine& line) {
     return kExitDone;
   }
   if (options->remount) return Remount(line, *options);
+  if (requires_inotify) status = CheckInotifySupport(*options);
+  if (!status.ok()) return Refuse(status, kExitMountFailed);
   WarnIfHidingFiles(options->mountpoint);
   WarnOfIneffectiveOptions(*options);
   DisableKeeperIfUnsupported(line, *options);

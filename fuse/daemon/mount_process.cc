@@ -47,7 +47,6 @@
 #include "fuse/keeper/restore_handles.h"
 #include "fuse/kernel/kernel_flags.h"
 #include "fuse/kernel/request_timeout_guard.h"
-#include "fuse/state/logger_option.h"
 #include "fuse/state/mount_state.h"
 #include "fuse/state/options.h"
 
@@ -409,13 +408,9 @@ int RunMount(MountOptions options, const Connector& connect, const std::function
       if (port.ok()) metrics = *std::move(port);
     }
     std::unique_ptr<InotifyRelay> inotify;
-    if (options.inotify) {
-      absl::StatusOr<std::unique_ptr<InotifyRelay>> relay =
-          InotifyRelay::Create(state, [&] { return connect(ToPollingClientOptions(**client)); });
-      if (!relay.ok() && inherited) _exit(Fail(relay.status()));  // as in TakeOver
-      if (!relay.ok()) return Fail(relay.status());
-      inotify = *std::move(relay);
-    }
+    if (options.inotify)
+      inotify = std::make_unique<InotifyRelay>(
+          state, [&] { return connect(ToPollingClientOptions(**client)); });
     // Defer stop signals while mounting, or a signal could leave a mount without a daemon.
     stop_signals.SetAction(nullptr);
     RequestFilter* const filter = inotify ? &inotify->filter() : nullptr;
@@ -429,7 +424,6 @@ int RunMount(MountOptions options, const Connector& connect, const std::function
     // After a lazy unmount, the mount point and its socket may belong to another mount.
     const bool is_attached = !inherited || session->IsAtMountpoint();
     const absl::Status watching = inotify && is_attached ? inotify->Start() : absl::OkStatus();
-    if (!watching.ok() && !inherited && !options.logger) return Fail(watching);
     LOG_IF(ERROR, !watching.ok()) << watching.message();
     std::optional<WatchWarner> warner;
     if (!inotify || !watching.ok()) warner.emplace(state, session->device_number());

@@ -89,23 +89,9 @@ InotifyRelay::InotifyRelay(MountState& state, GrowthPoller::Connect connect)
       poller_(
           state, std::move(connect), [this](Event event) { sender_.Post(std::move(event)); },
           stop_),
-      tracker_(state, poller_) {}
-
-absl::StatusOr<std::unique_ptr<InotifyRelay>> InotifyRelay::Create(MountState& state,
-                                                                   GrowthPoller::Connect connect) {
-  std::unique_ptr<InotifyRelay> relay(new InotifyRelay(state, std::move(connect)));
-  const absl::Status started =
-      geteuid() == 0 ? relay->sender_.Start()
-                     : MakeError(v1::ACCESS_DENIED, StrCat("this is uid ", geteuid()));
-  if (started.ok()) return relay;
-  // Logging matters more than events.
-  if (state.options.logger && geteuid() == 0) {
-    LOG(WARNING) << started.message() << "; retrying with the next inotify event";
-    return relay;
-  }
-  return MakeError(ReasonOf(started),
-                   StrCat("option inotify needs root outside a user namespace (",
-                          FromAbsl(started.message()), "); mount as root or without the option"));
+      tracker_(state, poller_) {
+  const absl::Status started = sender_.Start();
+  LOG_IF(WARNING, !started.ok()) << started.message() << "; retrying with the next inotify event";
 }
 
 InotifyRelay::~InotifyRelay() {

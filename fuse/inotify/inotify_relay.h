@@ -22,9 +22,8 @@ namespace appendfs::fuse {
 // does not wait for the cluster or for requests on the mount, so it may run after Session::Serve.
 class InotifyRelay {
  public:
-  // Starts the first notifier, and fails if that is impossible, unless root mounts with `logger`.
-  static absl::StatusOr<std::unique_ptr<InotifyRelay>> Create(MountState& state,
-                                                              GrowthPoller::Connect connect);
+  // Starts the first notifier. A failure is only logged, because appends matter more than events.
+  InotifyRelay(MountState& state, GrowthPoller::Connect connect);
   ~InotifyRelay();
 
   // The filter that the session must apply to every request.
@@ -35,7 +34,6 @@ class InotifyRelay {
  private:
   struct Scans;
 
-  InotifyRelay(MountState& state, GrowthPoller::Connect connect);
   void Run();
 
   MountState& state_;

@@ -18,7 +18,8 @@ namespace appendfs::fuse {
 enum class Ack { kBuffered, kCommit, kSpool };
 
 // The configuration of one mount. Filled by ParseSource and ApplyOption(s) in any order; later
-// options override earlier ones.
+// options override earlier ones. ApplyDefaultOptions then enables the features that are on by
+// default.
 struct MountOptions {
   std::string source;  // the mount source as the user gave it; shown by mount(8) and df(1)
   std::string master;  // the masters' host:port addresses, separated by commas
@@ -41,7 +42,7 @@ struct MountOptions {
   bool lines = false;    // a record ends at a newline; see LineBuffer
   bool keep_removed = false;  // as in ClientOptions
   bool local_lock = false;    // locks exclude only the programs of this mount
-  bool logger = false;        // stands for other options; see ExpandLoggerOption
+  bool logger = false;        // stands for other options; see ApplyDefaultOptions
   std::string cluster_uuid;   // the UUID of the required cluster; empty accepts any cluster
   std::string identity;       // the identity file, or "none"; see ClientOptions::identity
   std::string metrics;        // host:port of the metrics server; empty disables it

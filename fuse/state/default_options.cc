@@ -1,4 +1,4 @@
-#include "fuse/state/logger_option.h"
+#include "fuse/state/default_options.h"
 
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <filesystem>
 #include <optional>
+#include <string>
+#include <string_view>
 
 #include "client/appendfs.h"
 #include "common/os/spool_location.h"
@@ -25,19 +27,18 @@ std::optional<uint64_t> SizeForSmallDisk(std::filesystem::path directory) {
   return std::max<uint64_t>(half >> 20, 1) << 20;
 }
 
-}  // namespace
+bool IsGiven(std::string_view name, const MountOptions& options) {
+  return std::ranges::any_of(options.applied, [name](std::string_view option) {
+    option = option.substr(0, option.find('='));
+    return option == name || option == StrCat("no", name);
+  });
+}
 
-absl::Status ExpandLoggerOption(MountOptions& options, bool can_notify) {
-  if (!options.logger) return absl::OkStatus();
-  const auto is_given = [&options](std::string_view name) {
-    return std::ranges::any_of(options.applied, [name](std::string_view option) {
-      option = option.substr(0, option.find('='));
-      return option == name || option == StrCat("no", name);
-    });
-  };
-  if (can_notify && !is_given("inotify"))
-    APPENDFS_RETURN_IF_ERROR(ApplyOption("inotify", std::nullopt, options));
-  if (options.read_only) return absl::OkStatus();
+absl::Status EnableUnlessGiven(std::string_view name, MountOptions& options) {
+  return IsGiven(name, options) ? absl::OkStatus() : ApplyOption(name, std::nullopt, options);
+}
+
+absl::Status ApplyLoggerOptions(MountOptions& options) {
   if (options.spool.empty()) {
     const std::string directory = DefaultSpoolDirectory(options.mountpoint);
     if (directory.empty())
@@ -48,13 +49,19 @@ absl::Status ExpandLoggerOption(MountOptions& options, bool can_notify) {
   }
   if (const auto bytes = options.spool_size ? std::nullopt : SizeForSmallDisk(options.spool))
     APPENDFS_RETURN_IF_ERROR(ApplyOption("spool_size", StrCat(*bytes >> 20, "M"), options));
-  if (!is_given("ack") && !is_given("sync"))
+  if (!IsGiven("ack", options) && !IsGiven("sync", options))
     APPENDFS_RETURN_IF_ERROR(ApplyOption("ack", "spool", options));
-  if (!is_given("lines") && options.ack != Ack::kCommit)
-    APPENDFS_RETURN_IF_ERROR(ApplyOption("lines", std::nullopt, options));
-  for (const std::string_view name : {"offline", "keep_removed"})
-    if (!is_given(name)) APPENDFS_RETURN_IF_ERROR(ApplyOption(name, std::nullopt, options));
-  return absl::OkStatus();
+  return EnableUnlessGiven("offline", options);
+}
+
+}  // namespace
+
+absl::Status ApplyDefaultOptions(MountOptions& options, bool can_notify) {
+  if (options.logger && !options.read_only) APPENDFS_RETURN_IF_ERROR(ApplyLoggerOptions(options));
+  if (can_notify) APPENDFS_RETURN_IF_ERROR(EnableUnlessGiven("inotify", options));
+  // A read-only mount gets these too, because a remount can make it writable.
+  if (options.ack != Ack::kCommit) APPENDFS_RETURN_IF_ERROR(EnableUnlessGiven("lines", options));
+  return EnableUnlessGiven("keep_removed", options);
 }
 
 }  // namespace appendfs::fuse
