@@ -15,8 +15,11 @@ namespace {
 // The other options of mount.appendfs are set by the driver, or name a port or a directory that
 // the volumes of a node cannot share.
 constexpr const char* kSupportedOptions[] = {
-    "ack",    "attr_timeout", "cache", "entry_timeout", "inotify", "lines", "nodev",  "noexec",
-    "nosuid", "nosymfollow",  "queue", "readahead",     "ro",      "sync",  "timeout"};
+    "ack",     "attr_timeout", "cache",          "entry_timeout",
+    "inotify", "keep_removed", "lines",          "nodev",
+    "noexec",  "noinotify",    "nokeep_removed", "nolines",
+    "nosuid",  "nosymfollow",  "queue",          "readahead",
+    "ro",      "sync",         "timeout"};
 // These restate a default, or concern access times, which AppendFS does not update.
 constexpr const char* kIneffectiveOptions[] = {"async",      "atime",      "defaults", "exec",
                                                "noatime",    "nodiratime", "relatime", "rw",

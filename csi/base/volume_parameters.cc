@@ -51,13 +51,14 @@ absl::Status ReadExpireAbove(const std::string& text, VolumeParameters& into) {
   return absl::InvalidArgumentError("use 1% to 99% of the volume, or a size of at least 1Mi");
 }
 
-absl::Status ReadOwner(const std::string& text, v1::Export::Owner& owner) {
+absl::Status ReadOwner(const std::string& text, std::optional<v1::Export::Owner>& owner) {
+  if (text == "none") return absl::OkStatus();
   const std::vector<std::string> ids = absl::StrSplit(text, ':');
   uint32_t uid = 0, gid = 0;
   if (ids.size() != 2 || !absl::SimpleAtoi(ids[0], &uid) || !absl::SimpleAtoi(ids[1], &gid))
-    return absl::InvalidArgumentError("use a numeric UID:GID, as in 1000:1000");
-  owner.set_uid(uid);
-  owner.set_gid(gid);
+    return absl::InvalidArgumentError("use a numeric UID:GID, as in 1000:1000, or none");
+  owner.emplace().set_uid(uid);
+  owner->set_gid(gid);
   return absl::OkStatus();
 }
 
@@ -73,7 +74,7 @@ absl::Status ReadRights(const std::string& text, v1::Rights& rights) {
 absl::Status ReadParameter(const std::string& name, const std::string& text,
                            VolumeParameters& into) {
   if (name == "rights") return ReadRights(text, into.rights);
-  if (name == "owner") return ReadOwner(text, into.owner.emplace());
+  if (name == "owner") return ReadOwner(text, into.owner);
   if (name == "rotateEvery") return ReadSeconds(text, into.rotate_every_seconds);
   if (name == "rotateAbove") return ReadQuantity(text, into.rotate_above_bytes);
   if (name == "rotateMatch") return ReadPatterns(text, into.rotate_match);
@@ -125,6 +126,7 @@ absl::StatusOr<v1::Export> ApplyAttributes(v1::Export access, const ParameterMap
           StrCat("volume attribute '", name, "' is not supported: use rights or owner"));
   APPENDFS_ASSIGN_OR_RETURN(const VolumeParameters parsed, ParseParameters(attributes));
   if (attributes.contains("rights")) access.set_rights(parsed.rights);
+  if (attributes.contains("owner")) access.clear_owner();
   if (parsed.owner) *access.mutable_owner() = *parsed.owner;
   return access;
 }
@@ -136,7 +138,7 @@ std::string RightsText(const v1::Export& access) {
 }
 
 std::string OwnerText(const v1::Export& access) {
-  return StrCat(access.owner().uid(), ":", access.owner().gid());
+  return access.has_owner() ? StrCat(access.owner().uid(), ":", access.owner().gid()) : "none";
 }
 
 }  // namespace appendfs::csi

@@ -15,8 +15,8 @@ using ParameterMap = std::map<std::string, std::string>;
 
 // The parameters of a StorageClass, as appendfs-csi(8) describes them. A limit of 0 is not set.
 struct VolumeParameters {
-  v1::Rights rights = v1::RIGHTS_WRITE;
-  std::optional<v1::Export::Owner> owner;
+  v1::Rights rights = v1::RIGHTS_UNSPECIFIED;
+  std::optional<v1::Export::Owner> owner;  // absent for "none"
   uint64_t max_files = 0;
   uint64_t rotate_every_seconds = 0, rotate_above_bytes = 0;
   std::vector<std::string> rotate_match;  // empty for the default

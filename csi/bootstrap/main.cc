@@ -23,6 +23,7 @@ namespace {
 
 constexpr Duration kStartRetryInterval = std::chrono::seconds(1);
 constexpr Duration kRefreshInterval = std::chrono::seconds(5);
+constexpr uint32_t kNobody = 65534;  // as for `appendfs admin invite --rights read`
 
 struct BootstrapOptions {
   std::string task;
@@ -33,7 +34,7 @@ struct BootstrapOptions {
 
   std::vector<std::string> secrets;
   std::string account = "/run/secrets/kubernetes.io/serviceaccount";
-  std::string guest_directory = "/nodes", guest_rights = "write", guest_owner = "1000:1000";
+  std::string guest_directory = "/nodes", guest_rights = "append", guest_owner = "none";
 };
 
 absl::Status StartMaster(FileSystem& files, const BootstrapOptions& options) {
@@ -79,6 +80,15 @@ absl::StatusOr<std::map<std::string, v1::InviteRequest>> ParseSecrets(
     APPENDFS_ASSIGN_OR_RETURN(
         *request.mutable_export_(),
         ApplyAttributes({}, {{"rights", options.guest_rights}, {"owner", options.guest_owner}}));
+    if (request.export_().has_owner()) continue;
+    if (request.export_().rights() == v1::RIGHTS_READ) {
+      v1::Export::Owner& reader = *request.mutable_export_()->mutable_read_as();
+      reader.set_uid(kNobody);
+      reader.set_gid(kNobody);
+    } else {
+      // The cluster trusts the user ids of such a node, so it must not reach other nodes' logs.
+      request.set_per_host(true);
+    }
   }
   if (wanted.empty()) return absl::InvalidArgumentError("give at least one --secret ROLE=NAME");
   return wanted;
@@ -152,7 +162,9 @@ int main(int argc, char** argv) {
               "tokens: the directory with the files token, ca.crt and namespace");
   program.Add("--guest-directory", options.guest_directory, "tokens: the directory of guests");
   program.Add("--guest-rights", options.guest_rights, "tokens: read, append or write");
-  program.Add("--guest-owner", options.guest_owner, "tokens: the UID:GID of guests");
+  program.Add("--guest-owner", options.guest_owner,
+              "tokens: the UID:GID as which all guests share the directory, or none for a "
+              "subdirectory each");
   if (const int code = program.Parse(argc, argv); code >= 0) return code;
 
   program.ExitOnSignals();

@@ -24,6 +24,7 @@ namespace {
 
 constexpr std::string_view kRecordPrefix = "v1;";
 constexpr uint64_t kDefaultCapacityBytes = uint64_t{1} << 30;
+// The user and group of a new volume's directory. Pods that run as this user need no `fsGroup`.
 constexpr uint32_t kDefaultOwner = 1000;
 
 using EntryVisitor =
@@ -311,7 +312,9 @@ absl::StatusOr<v1::Export> VolumeStore::DefaultAccess(const std::string& id) {
   access.set_rights(v1::RIGHTS_WRITE);
   access.mutable_owner()->set_uid(directory.uid);
   access.mutable_owner()->set_gid(directory.gid);
-  if (!record || !record->contains("rights")) return access;
+  if (!record) return access;
+  if (record->contains("owner") && record->at("owner") == "none") access.clear_owner();
+  if (!record->contains("rights")) return access;
   return ApplyAttributes(access, {{"rights", record->at("rights")}});
 }
 
@@ -350,7 +353,10 @@ absl::StatusOr<std::optional<ParameterMap>> VolumeStore::ReadRecord(const std::s
 
 absl::Status VolumeStore::EnsureRecord(const std::string& id, const ParameterMap& parameters) {
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<ParameterMap> record, ReadRecord(id));
-  if (record == parameters) return absl::OkStatus();
+  // The record includes the defaults, so that a volume keeps them in later releases.
+  ParameterMap complete = parameters;
+  complete.insert({{"rights", "append"}, {"owner", "none"}});
+  if (record == complete || record == parameters) return absl::OkStatus();
   if (record)
     return absl::AlreadyExistsError(StrCat(id, " exists with other parameters: use another name"));
   const absl::Status found = client_.Resolve(id).status();
@@ -361,7 +367,7 @@ absl::Status VolumeStore::EnsureRecord(const std::string& id, const ParameterMap
   const NodeSpec link{.type = v1::SYMLINK,
                       .mode = 0777,
                       .symlink_target = StrCat(
-                          kRecordPrefix, absl::StrJoin(parameters, ";", absl::PairFormatter("=")))};
+                          kRecordPrefix, absl::StrJoin(complete, ";", absl::PairFormatter("=")))};
   return client_.MakeNode(records, cli::Split(id).name, link).status();
 }
 

@@ -18,7 +18,7 @@ struct SizeRange {
 // Creates, expands and deletes volumes. A volume's id is its path, and all state is in the cluster:
 //
 //   PARENT/NAME        the volume; it is complete once it has its quota
-//   PARENT/.csi/NAME   its record: a symbolic link to "v1;rights=append;expireAfter=30d"
+//   PARENT/.csi/NAME   its record: a symbolic link to "v1;expireAfter=30d;owner=none;rights=append"
 //
 // The record proves that the driver created the directory and so may delete it. It is created first
 // and removed last. It is a symbolic link because that is written atomically, and lies outside the
@@ -42,6 +42,7 @@ class VolumeStore {
   // offer an existing directory as a volume.
   absl::StatusOr<FileStatus> Find(const std::string& id);
   // Returns the rights and the owner of the volume's guests, unless attributes override them.
+  // Where no record says otherwise, they are `write` and the owner of the directory.
   absl::StatusOr<v1::Export> DefaultAccess(const std::string& id);
 
  private:

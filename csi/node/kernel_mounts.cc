@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <filesystem>
 
+#include "absl/strings/numbers.h"
 #include "common/os/unique_fd.h"
 #include "common/str_cat.h"
 #include "csi/base/names.h"
@@ -46,6 +47,20 @@ absl::StatusOr<struct statvfs> StatMount(const std::string& path) {
 bool IsRefused(const std::string& path) {
   struct stat info = {};
   return stat(path.c_str(), &info) != 0 && errno == EACCES;
+}
+
+absl::Status GiveToGroup(const std::string& path, const std::string& group) {
+  constexpr mode_t kGroupBits = S_ISGID | S_IRWXG;
+  gid_t gid = 0;
+  if (!absl::SimpleAtoi(group, &gid))
+    return absl::InvalidArgumentError(StrCat("fsGroup '", group, "' is not a numeric group id"));
+  struct stat info = {};
+  if (stat(path.c_str(), &info) != 0) return ErrnoError("stat", path, errno);
+  if (info.st_gid == gid && (info.st_mode & kGroupBits) == kGroupBits) return absl::OkStatus();
+  if (chown(path.c_str(), static_cast<uid_t>(-1), gid) != 0 ||
+      chmod(path.c_str(), (info.st_mode & ALLPERMS) | kGroupBits) != 0)
+    return ErrnoError("apply fsGroup to", path, errno);
+  return absl::OkStatus();
 }
 
 absl::Status BindMount(const std::string& source, const std::string& target, bool read_only) {

@@ -4,6 +4,7 @@
 #include "csi/base/mount_options.h"
 #include "csi/base/names.h"
 #include "csi/base/publish_context.h"
+#include "csi/node/kernel_mounts.h"
 
 namespace appendfs::csi {
 namespace {
@@ -78,7 +79,7 @@ absl::Status GetStats(const NodeVolumes& volumes, const spec::VolumeAtPath& requ
 grpc::Status NodeService::NodeGetCapabilities(grpc::ServerContext*, const spec::Empty*,
                                               spec::NodeCapabilities* response) {
   using Is = spec::NodeCapabilities;
-  for (const auto type : {Is::STAGE_UNSTAGE_VOLUME, Is::GET_VOLUME_STATS})
+  for (const auto type : {Is::STAGE_UNSTAGE_VOLUME, Is::GET_VOLUME_STATS, Is::VOLUME_MOUNT_GROUP})
     response->add_capabilities()->mutable_rpc()->set_type(type);
   return grpc::Status::OK;
 }
@@ -119,8 +120,13 @@ grpc::Status NodeService::NodePublishVolume(grpc::ServerContext*,
     APPENDFS_ASSIGN_OR_RETURN(const bool read_only, CheckPodAccess(*request, context.access));
     const Staging staging{staging_path, MountOptionsOf(request->volume_capability()),
                           context.token};
-    return volumes_.Publish(key, staging, {path, read_only},
-                            /*compares_options=*/context.access.has_value());
+    APPENDFS_RETURN_IF_ERROR(volumes_.Publish(key, staging, {path, read_only},
+                                              /*compares_options=*/context.access.has_value()));
+    // With an owner, every user already has access.
+    const std::string& group = request->volume_capability().mount().volume_mount_group();
+    if (group.empty() || read_only || !context.access || context.access->granted.has_owner())
+      return absl::OkStatus();
+    return GiveToGroup(path, group);
   };
   return HandleAtPath("NodePublishVolume", request->volume_id(), request->target_path(), publish);
 }

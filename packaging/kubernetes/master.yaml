@@ -114,8 +114,8 @@ spec:
             - --secret=server=appendfs-token-server
             - --secret=guest=appendfs-token-guest
             - "--guest-directory=/nodes"
-            - --guest-rights=write
-            - --guest-owner=1000:1000
+            - --guest-rights=append
+            - --guest-owner=none
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources:
             requests: {cpu: 10m, memory: 32Mi}

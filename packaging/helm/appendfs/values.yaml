@@ -71,8 +71,10 @@ csi:
 nodeMount:
   enabled: false
   directory: /nodes
-  rights: write  # or append, or read
-  owner: "1000:1000"
+  rights: append  # or read, or write, with which pods can delete logs
+  # With none, each node has a subdirectory, and pods keep their own users. With "UID:GID", all nodes
+  # share the directory, and all pods act as that user.
+  owner: none
   nodeSelector: {}
   tolerations: [{operator: Exists}]
   priorityClassName: ""

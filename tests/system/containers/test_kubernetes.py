@@ -60,7 +60,7 @@ def make_secrets(engine: Engine) -> None:
     for_servers = ("--uses", "10", "--for", "7d")
     for role, how in {
         "master": for_servers, "server": for_servers,
-        "guest": ("--uses", "100", "--for", "30d", "--directory", "/nodes", "--owner", "1000:1000"),
+        "guest": ("--uses", "100", "--for", "30d", "--directory", "/nodes", "--per-host"),
     }.items():
         token_file(engine, role).write_text(invite(role.replace("guest", "mount"), *how))
 
@@ -136,6 +136,13 @@ def test_pods_are_a_cluster_whose_mount_comes_back(engine: Engine, objects: list
     start_mount(engine)
     engine.inside(USER, "sh", "-c", "echo mounted >> /mnt/logs/a.log")
     assert engine.inside(USER, "cat", "/mnt/logs/a.log") == "before\nafter\nmounted\n"
+    assert engine.cli("ls", "/nodes").stdout.split() == [manifests.NODE]
+
+    # A node that has lost its identity, as after a restore, joins again by itself.
+    engine.stop(MOUNT)
+    engine.cli("admin", "identities", "rm", manifests.NODE)
+    start_mount(engine)
+    assert engine.cli("ls", "/nodes").stdout.split() == [manifests.NODE, f"{manifests.NODE}-2"]
 
 
 @pytest.mark.slow

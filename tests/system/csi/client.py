@@ -34,8 +34,11 @@ def refused(code: str, text: str = "") -> Iterator[None]:
         raise AssertionError(f"the request succeeded instead of failing with {code}")
 
 
-def capability(*options: str, mode: str = "MULTI_NODE_MULTI_WRITER") -> dict[str, Any]:
-    return {"mount": {"mount_flags": options}, "access_mode": {"mode": mode}}
+def capability(
+    *options: str, mode: str = "MULTI_NODE_MULTI_WRITER", fs_group: str = ""
+) -> dict[str, Any]:
+    mount = {"mount_flags": options, "volume_mount_group": fs_group}
+    return {"mount": mount, "access_mode": {"mode": mode}}
 
 
 @functools.cache

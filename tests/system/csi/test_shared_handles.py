@@ -85,7 +85,7 @@ def test_other_rights_owner_or_options_are_refused(driver: Driver, node: Node) -
     volume = driver.create("differing")
     driver.start_pod(volume, node)
     for fields, message in (
-        ({"volume_context": {"rights": "append"}}, "has rights=append"),
+        ({"volume_context": {"rights": "write"}}, "has rights=write"),
         ({"volume_context": {"rights": "read", "owner": "7:7"}}, "owner=7:7"),
         ({"volume_capability": capability("ack=commit")}, "not 'ack=commit'"),
         ({"volume_capability": capability("ro", "noexec")}, "not 'ro,noexec'"),
@@ -106,7 +106,7 @@ def test_append_only_volume_gains_nothing_from_a_writer(driver: Driver, node: No
 
 
 def test_prefixed_handles_are_attached_separately(driver: Driver, node: Node) -> None:
-    volume = driver.create("prefixed")
+    volume = driver.create("prefixed", rights="write")
     pods = {}
     for rights in ("read", "append"):
         handle, attributes = f"{rights}:{volume}", {"rights": rights}

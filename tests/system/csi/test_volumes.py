@@ -29,10 +29,11 @@ def node(driver: Driver) -> Node:
     return driver.add_node()
 
 
-def as_restricted_pod(directory: Path, user: int, script: str) -> str:
+def as_restricted_pod(directory: Path, user: int, script: str, fs_group: str = "") -> str:
     """Runs a script without root, capabilities or a way to gain either."""
+    groups = f"--groups={fs_group}" if fs_group else "--clear-groups"
     return run(
-        "setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", "--no-new-privs",
+        "setpriv", f"--reuid={user}", f"--regid={user}", groups, "--no-new-privs",
         "--bounding-set=-all", "sh", "-ec", script, cwd=directory,
     ).stdout
 
@@ -51,14 +52,14 @@ def test_plugins_report_their_capabilities(driver: Driver, node: Node) -> None:
     assert (service.service.type, expansion.volume_expansion.type) == (1, 1)
     controller = driver.call("ControllerGetCapabilities").capabilities
     assert [one.rpc.type for one in controller] == [1, 2, 8, 9]
-    assert [one.rpc.type for one in node.call("NodeGetCapabilities").capabilities] == [1, 2]
+    assert [one.rpc.type for one in node.call("NodeGetCapabilities").capabilities] == [1, 2, 6]
     assert node.call("NodeGetInfo").node_id == node.name
     assert driver.socket.stat().st_mode & 0o077 == 0
 
 
 def test_pods_on_two_nodes_share_a_volume_until_it_is_deleted(driver: Driver) -> None:
     nodes, cluster = [driver.add_node(), driver.add_node()], driver.cluster
-    volume = driver.create("shared", **{"csi.storage.k8s.io/pvc/name": "logs"})
+    volume = driver.create("shared", owner="1000:1000", **{"csi.storage.k8s.io/pvc/name": "logs"})
     first, second = (driver.start_pod(volume, node) for node in nodes)
     assert len(mounts_below(nodes[0].dir)) == 2
     as_restricted_pod(first, 2001, "mkdir -p a/b/c; echo one >> a/log; ln -s a/log near")
@@ -104,6 +105,60 @@ def test_full_volume_accepts_writes_after_expansion(driver: Driver, node: Node) 
         log.write(bytes(4 * MIB))
     with refused("NOT_FOUND"):
         node.call("NodeGetVolumeStats", volume_id="/volumes/other", path=str(pod))
+
+
+def test_pods_of_a_default_volume_keep_their_users_and_delete_nothing(driver: Driver) -> None:
+    volume, shared = driver.create("default"), capability(fs_group="3000")
+    first, second = (driver.start_pod(volume, driver.add_node(), volume_capability=shared)
+                     for _ in range(2))
+    as_restricted_pod(first, 2001, "echo a >> a.log; umask 077; echo secret >> own.log", "3000")
+    as_restricted_pod(first, 2001, "umask 002; mkdir sub; echo one >> sub/shared.log", "3000")
+    as_restricted_pod(second, 2002, "echo two >> sub/shared.log; echo b >> b.log", "3000")
+    assert (first / "sub/shared.log").read_text() == "one\ntwo\n"
+    assert ((first / "b.log").stat().st_uid, (first / "b.log").stat().st_gid) == (2002, 3000)
+    for script in "echo forged >> a.log", "cat own.log", "rm -f a.log", "mv -f b.log a.log":
+        with pytest.raises(AssertionError, match="denied|not permitted"):
+            as_restricted_pod(second, 2002, script, "3000")
+    with fails_with(errno.EPERM):
+        (second / "a.log").unlink()
+    with pytest.raises(AssertionError, match="denied"):
+        as_restricted_pod(second, 2003, "cat a.log")
+    assert as_restricted_pod(second, 1000, "echo c >> c.log; cat a.log") == "a\n"
+
+    reader = driver.start_pod(volume, driver.add_node(), readonly=True,
+                              volume_capability=capability(fs_group="4000"))
+    assert as_restricted_pod(reader, 2001, "cat own.log", "3000") == "secret\n"
+    with pytest.raises(AssertionError, match="denied"):
+        as_restricted_pod(reader, 2002, "cat own.log", "3000")
+    assert first.stat().st_gid == 3000
+    assert "unsafe-guests" not in driver.cluster.cli("admin", "status", "--json").stdout
+
+
+def test_volume_has_the_default_mount_options(driver: Driver, node: Node) -> None:
+    defaults = {"lines", "keep_removed", "inotify"}
+    for name, options, expected in (
+        ("plain", [], defaults), ("off", [f"no{one}" for one in defaults], set()),
+    ):
+        volume = driver.create(name)
+        driver.start_pod(volume, node, *options)
+        found = driver.cluster.json("mount-stats", node.staging(volume))["options"].split(",")
+        assert defaults & set(found) == expected
+
+
+def test_volume_of_release_0_6_keeps_its_owner_and_rights(driver: Driver, node: Node) -> None:
+    volume, record = driver.create("earlier"), driver.cluster.m / "volumes/.csi/earlier"
+    record.unlink()
+    record.symlink_to("v1;")
+    assert driver.create("earlier") == volume
+    pod = driver.start_pod(volume, node, volume_capability=capability(fs_group="3000"))
+    as_restricted_pod(pod, 2001, "echo one >> log")
+    assert (pod / "log").stat().st_uid == pod.stat().st_gid == 1000
+    as_restricted_pod(pod, 2002, "rm log")
+
+
+def test_fs_group_must_be_a_number(driver: Driver, node: Node) -> None:
+    with refused("INVALID_ARGUMENT", "fsGroup 'adm'"):
+        driver.start_pod(driver.create("group"), node, volume_capability=capability(fs_group="adm"))
 
 
 def test_append_only_volume_refuses_removal(driver: Driver, node: Node) -> None:
@@ -165,6 +220,11 @@ def test_collector_reads_all_volumes(driver: Driver, node: Node) -> None:
     )
     (driver.start_pod(volume, node) / "log").write_text("line\n")
     assert as_restricted_pod(collector, 2001, "cat collected/log") == "line\n"
+    (node.target(volume) / "log").chmod(0o600)
+    handle, attributes = "collector:/volumes", {"rights": "read", "owner": "none"}
+    node.stage(handle, driver.attach(handle, node.name, volume_context=attributes))
+    as_root = node.publish(handle, "collector", volume_context=attributes)
+    assert (as_root / "collected/log").read_text() == "line\n"
     driver.stop_pod(volume, node)
     driver.delete(volume)
 
@@ -248,7 +308,7 @@ def test_concurrent_retries_create_one_volume(driver: Driver) -> None:
     with refused("ALREADY_EXISTS", "64 MiB"):
         driver.create("../odd name", 65 * MIB)
     with refused("ALREADY_EXISTS", "other parameters"):
-        driver.create("../odd name", rights="append")
+        driver.create("../odd name", rights="write")
 
 
 def test_bad_parameters_leave_no_volume(driver: Driver) -> None:

@@ -82,7 +82,7 @@ class Kubernetes:
             "restartPolicy": "Always" if script == WRITER else "Never",
             "automountServiceAccountToken": False,
             "securityContext": {
-                "runAsNonRoot": True, "runAsUser": 2000,
+                "runAsNonRoot": True, "runAsUser": 2000, "fsGroup": 3000,
                 "seccompProfile": {"type": "RuntimeDefault"},
             },
             "containers": [{
@@ -212,7 +212,7 @@ def test_each_volume_of_a_directory_has_its_own_rights(kubernetes: Kubernetes) -
     kubernetes.add_pod("field", "field", f"{cannot_remove}; echo >/logs/field.log; exit 0")
     assert kubernetes.await_exit("field") == "Succeeded"
 
-    kubernetes.add_static_claim("shared", volume, "append")
+    kubernetes.add_static_claim("shared", volume, "write")
     kubernetes.add_pod("shared", "shared", cannot_remove)
     remedy = "a volumeHandle of its own"
     eventually(lambda: remedy in kubernetes.kubectl("get", "events"), "the refusal")

@@ -5,7 +5,7 @@ metadata:
   name: csi.appendfs
 spec:
   attachRequired: true  # attaching creates the node's identity for the volume
-  # Every user in a pod has the permissions of the volume's owner, and chown is refused.
+  # The driver applies a pod's fsGroup itself. Kubelet would change every file of the volume.
   fsGroupPolicy: None
   volumeLifecycleModes: [Persistent]
 {{- range $name, $class := .Values.storageClasses }}

@@ -110,8 +110,8 @@ spec:
             {{- end }}
             {{- if (.Values.nodeMount).enabled }}
             - {{ printf "--guest-directory=%s" (.Values.nodeMount.directory | default "/nodes") | quote }}
-            - --guest-rights={{ .Values.nodeMount.rights | default "write" }}
-            - --guest-owner={{ .Values.nodeMount.owner | default "1000:1000" }}
+            - --guest-rights={{ .Values.nodeMount.rights | default "append" }}
+            - --guest-owner={{ .Values.nodeMount.owner | default "none" }}
             {{- end }}
           securityContext: {{ include "appendfs.unprivileged" . }}
           resources:

@@ -40,6 +40,8 @@ spec:
           env:
             - name: MASTERS
               value: {{ include "appendfs.masters" . }}
+            - name: NODE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
           command:
             - sh
             - -ec
@@ -50,8 +52,11 @@ spec:
               line=/run/secrets/appendfs-join/line
               [ -s $line ] || line=/run/secrets/appendfs-token/line
               trap 'exit 143' TERM
+              name=$(printf %.90s "$NODE")
               until appendfs stat / --master="$MASTERS" >/dev/null 2>&1; do
-                [ -s $line ] && appendfs join --master="$MASTERS" <$line && break
+                # Status 5 is an outage. A join could then cost the node its directory.
+                [ $? != 5 ] && [ -s $line ] &&
+                  appendfs join --master="$MASTERS" --name="$name" --replace <$line && break
                 echo "waiting for the cluster, or for a valid join token in $line" >&2
                 sleep 5
               done
