@@ -217,9 +217,10 @@ void AddOptions(Program& program, CommandLine& line) {
   program.AddFlag("--allow-other", line.allow_other,
                   "Allow access by other users (default for root)");
   program.AddFlag("--read-only", line.read_only, "Mount read-only");
-  program.AddFlag("--inotify", line.inotify,
-                  "Fail if the mount cannot emit inotify events for changes made on other hosts. By "
-                  "default it emits them where it can; -o noinotify turns that off");
+  program.AddFlag(
+      "--inotify", line.inotify,
+      "Fail if the mount cannot emit inotify events for changes made on other hosts. By "
+      "default it emits them where it can; -o noinotify turns that off");
   program.AddFlag("--keeper", line.keeper,
                   "Fail if no keeper can run. By default a keeper preserves the open files when "
                   "the daemon crashes or is upgraded; -o nokeeper turns it off");

@@ -16,7 +16,8 @@ FEATURES = {
     "three_masters": "", "closed": "", "guests": "closed", "spool": "", "offline": "spool",
     "ack_commit": "", "ack_spool": "spool", "short_timeout": "", "trash": "", "quota": "",
     "retention": "", "expiry": "", "archive": "", "cold": "archive", "compression": "",
-    "small_chunks": "", "rotation": "", "lines": "",
+    "small_chunks": "", "rotation": "",
+    "lines": "",  # programs write their lines in pieces
     "lone_faults": "",  # a check precedes each fault, so that more is promised during it
     "many_rules": "expiry",
 }

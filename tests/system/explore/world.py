@@ -105,7 +105,7 @@ class World:
         options = ["logger"] if implied else []
         options += [option for feature, option in (
             ("offline", "offline"), ("ack_commit", "ack=commit"), ("ack_spool", "ack=spool"),
-            ("short_timeout", "timeout=4s"), ("lines", "lines,keep_removed"),
+            ("short_timeout", "timeout=4s"),
         ) if has(feature) and feature not in implied]
         archive = {"APPENDFS_ARCHIVE": str(self.archive_file)} if has("archive") else {}
         write_archive_file(self.archive_file, self.bucket_settings(ADDRESS))

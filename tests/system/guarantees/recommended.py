@@ -13,6 +13,8 @@ from harness.logs import APPEND
 from harness.processes import has_exited, kill_mount
 from tools import run, wait_until
 
+LOGGER, NO_OPTIONS = "logger,spool=", "defaults"
+
 
 class Host:
     """Has a disk, a mount and a service that runs as www-data.
@@ -110,7 +112,7 @@ class Host:
 
 @contextlib.contextmanager
 def mounted_host(
-    cluster: Cluster, fleet: Fleet | None, name: str, options: str = "logger,spool="
+    cluster: Cluster, fleet: Fleet | None, name: str, options: str = LOGGER
 ) -> Iterator[Host]:
     """A host of the fleet. Without one, it has the whole tree, and shares its logs."""
     if fleet:

@@ -1,4 +1,4 @@
-"""One test for each guarantee of README.md, under its name."""
+"""One test for each guarantee of README.md, under its name, with `logger` and without options."""
 
 import contextlib
 import copy
@@ -14,7 +14,7 @@ import pytest
 from chaos.damage import chunk_file
 from cluster import APPENDFS, PATIENCE, Cluster, environment
 from explore.program import Program
-from guarantees.recommended import Host, mounted_host
+from guarantees.recommended import LOGGER, NO_OPTIONS, Host, mounted_host
 from harness.fleet import SERVICE, TOP, WWW_DATA, Fleet, readme_fleet
 from harness.logger_mount import logger_mount
 from harness.logs import APPEND, rotate
@@ -26,6 +26,11 @@ pytestmark = [pytest.mark.several_masters, pytest.mark.seconds(400)]
 
 SERVERS = ("cs1", "cs2", "cs3")
 LARGEST_RECORD = (1 << 20) - 4096
+
+
+@pytest.fixture(params=[LOGGER, NO_OPTIONS], ids=["logger", "no-options"])
+def options(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
 
 
 def log_line(host: Host, log: str, line: str) -> None:
@@ -47,16 +52,19 @@ def test_each_guarantee_has_a_test() -> None:
         globals())
 
 
-def test_durability(cluster: Cluster, fleet: Fleet) -> None:
-    with mounted_host(cluster, fleet, "durable") as host:
+def test_durability(cluster: Cluster, fleet: Fleet, options: str) -> None:
+    with mounted_host(cluster, fleet, "durable", options) as host:
         log_line(host, "durable.log", "before the copy")
         cluster.kill("cs1")
         run("cp", "-a", cluster.dir / "cs1", cluster.dir / "copy")
         cluster.restart("cs1")
         await_three_good_replicas(cluster)
         log_line(host, "durable.log", "after the copy")
+        if not host.has_spool:
+            host.write_synced(host.open("durable.log"), "synced")
         with outage(cluster, kill=True):
-            host.write_synced(host.open("durable.log"), "only on the host")
+            if host.has_spool:  # the line is only on the host's disk
+                host.write_synced(host.open("durable.log"), "synced")
             host.cut_power()
             shutil.rmtree(cluster.dir / "cs1")
             (cluster.dir / "copy").rename(cluster.dir / "cs1")
@@ -65,13 +73,12 @@ def test_durability(cluster: Cluster, fleet: Fleet) -> None:
     for server in SERVERS:
         await_three_good_replicas(cluster)
         cluster.kill(server)
-        assert host.lines_of("durable.log") == [
-            "before the copy", "after the copy", "only on the host"]
+        assert host.lines_of("durable.log") == ["before the copy", "after the copy", "synced"]
         cluster.restart(server)
 
 
 @pytest.mark.parametrize("is_shared", [False, True], ids=["own", "shared"])
-def test_atomic_appends(cluster: Cluster, fleet: Fleet, is_shared: bool) -> None:
+def test_atomic_appends(cluster: Cluster, fleet: Fleet, options: str, is_shared: bool) -> None:
     def records(host: Host) -> list[str]:
         sizes = (20, 4096, LARGEST_RECORD) * 4
         return [f"{host.name} {n} ".ljust(size - 1, host.name) for n, size in enumerate(sizes)]
@@ -86,9 +93,9 @@ def test_atomic_appends(cluster: Cluster, fleet: Fleet, is_shared: bool) -> None
         host.await_drained()
 
     joined = None if is_shared else fleet
-    with mounted_host(cluster, joined, "a") as a, contextlib.ExitStack() as stack:
+    with mounted_host(cluster, joined, "a", options) as a, contextlib.ExitStack() as stack:
         if is_shared:
-            b = stack.enter_context(mounted_host(cluster, None, "b"))
+            b = stack.enter_context(mounted_host(cluster, None, "b", options))
         else:  # a second process on the same host
             b = copy.copy(a)
             b.name, b.service = "b", stack.enter_context(Program(a.point, WWW_DATA))
@@ -102,9 +109,9 @@ def test_atomic_appends(cluster: Cluster, fleet: Fleet, is_shared: bool) -> None
         assert is_equal, [(line[:10], len(line)) for line in found]
 
 
-def test_consistent_reads(cluster: Cluster, fleet: Fleet) -> None:
-    with mounted_host(cluster, fleet, "writer") as writer, \
-            mounted_host(cluster, None, "reader") as reader:
+def test_consistent_reads(cluster: Cluster, fleet: Fleet, options: str) -> None:
+    with mounted_host(cluster, fleet, "writer", options) as writer, \
+            mounted_host(cluster, None, "reader", options) as reader:
         log, written, seen = writer.open("read.log"), b"", b""
         wait_until(lambda: reader.service.exists(writer.path("read.log")))
         following = reader.service.call("open", writer.path("read.log"), os.O_RDONLY)
@@ -124,8 +131,8 @@ def test_consistent_reads(cluster: Cluster, fleet: Fleet) -> None:
         assert writer.lines_of("read.log") == written.decode().splitlines()
 
 
-def test_availability(cluster: Cluster, fleet: Fleet) -> None:
-    with mounted_host(cluster, fleet, "available") as host:
+def test_availability(cluster: Cluster, fleet: Fleet, options: str) -> None:
+    with mounted_host(cluster, fleet, "available", options) as host:
         for count, server in enumerate(SERVERS, 1):
             await_three_good_replicas(cluster)
             cluster.kill(server)
@@ -136,6 +143,8 @@ def test_availability(cluster: Cluster, fleet: Fleet) -> None:
         assert cluster.cli("append", "--timeout", "2s", host.path("refused.log"), input="line\n",
                            check=False).returncode
         cluster.start()
+        if options == NO_OPTIONS:
+            return  # programs notice an outage; see test_what_survives.py
         with outage(cluster, kill=True):
             for log in "available.log", "created.log":
                 host.write_synced(host.open(log), "outage")
@@ -147,8 +156,8 @@ def test_availability(cluster: Cluster, fleet: Fleet) -> None:
         assert host.lines_of("created.log") == ["outage"]
 
 
-def test_master_failover(cluster: Cluster, fleet: Fleet) -> None:
-    with mounted_host(cluster, fleet, "failover") as host:
+def test_master_failover(cluster: Cluster, fleet: Fleet, options: str) -> None:
+    with mounted_host(cluster, fleet, "failover", options) as host:
         log = host.open("failover.log")
         for number in range(2):
             host.write_synced(log, f"{number} before")
@@ -165,10 +174,10 @@ def test_master_failover(cluster: Cluster, fleet: Fleet) -> None:
         assert host.lines_of("failover.log") == ["0 before", "0 after", "1 before", "1 after"]
 
 
-def test_integrity(cluster: Cluster, fleet: Fleet) -> None:
+def test_integrity(cluster: Cluster, fleet: Fleet, options: str) -> None:
     line = random.randbytes(500).hex()
     cluster.cli("admin", "config", "set", "compress", "off")
-    with mounted_host(cluster, fleet, "checked") as host:
+    with mounted_host(cluster, fleet, "checked", options) as host:
         log_line(host, "checked.log", line)
     (chunk,) = cluster.admin_file(rotate(cluster, host.path("checked.log")))["chunks"]
     await_three_good_replicas(cluster)
@@ -182,9 +191,9 @@ def test_integrity(cluster: Cluster, fleet: Fleet) -> None:
     assert all(path.read_text().startswith(line) for path in damaged)
 
 
-def test_self_healing() -> None:
+def test_self_healing(options: str) -> None:
     with readme_fleet(chunkservers=4, masters=3) as (cluster, fleet), \
-            mounted_host(cluster, fleet, "web1") as host:
+            mounted_host(cluster, fleet, "web1", options) as host:
         cluster.cli("admin", "config", "set", "repair-after", "1s")
         log_line(host, "app.log", "line")
         (chunk,) = cluster.admin_file(rotate(cluster, host.path("app.log")))["chunks"]
@@ -195,13 +204,13 @@ def test_self_healing() -> None:
         assert host.lines_of("app.log") == ["line"]
 
 
-def test_authentication(cluster: Cluster, fleet: Fleet) -> None:
+def test_authentication(cluster: Cluster, fleet: Fleet, options: str) -> None:
     nowhere = str(cluster.dir / "nowhere")
     stranger = run(APPENDFS, "ls", TOP, check=False, env=environment(
         APPENDFS_MASTER=cluster.master, XDG_CONFIG_HOME=nowhere, APPENDFS_CONFIG_DIR=nowhere))
     assert stranger.returncode and "appendfs join" in stranger.stderr
 
-    with mounted_host(cluster, fleet, "appends") as host:
+    with mounted_host(cluster, fleet, "appends", options) as host:
         log = host.open("app.log")
         host.write_synced(log, "old")
         host.await_drained()

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 import pytest
 
 from cluster import Cluster
-from guarantees.recommended import Host, mounted_host
+from guarantees.recommended import LOGGER, NO_OPTIONS, Host, mounted_host
 from harness.fleet import Fleet
 from harness.logs import rotate
 from harness.outages import outage
@@ -21,13 +21,7 @@ from tools import wait_until
 
 pytestmark = [pytest.mark.several_masters, pytest.mark.seconds(400)]
 
-OPTIONS = {
-    "no options": "ack=buffered",
-    "`ack=commit`": "ack=commit",
-    "`spool=`": "spool=",
-    "`spool=`, `ack=spool`": "spool=,ack=spool",
-    "`logger`": "logger,spool=",
-}
+OPTIONS = {"no options": NO_OPTIONS, "`ack=commit`": "ack=commit", "`logger`": LOGGER}
 
 
 def read_table() -> dict[str, dict[str, str]]:
@@ -54,7 +48,6 @@ class Cell:
     def __post_init__(self) -> None:
         """Leaves the service with a descriptor from before a rotation."""
         self.log = f"{self.host.name}.log"
-        self.syncs_locally = bool(re.search("ack=spool|logger", self.host.options))
         self.descriptor = self.host.open(self.log)
         self.written: list[str] = []
         self.write("rotated", synced=True)
@@ -77,14 +70,12 @@ class Cell:
         for line in "old", "recent":
             self.write(line)
             wait_until(lambda: line in self.host.spooled_lines(self.log))
-        if self.syncs_locally:
-            self.write("synced locally", synced=True)
+        self.write("synced locally", synced=True)
         self.write("new")
 
     def write_unfinished_line(self) -> None:
-        if "logger" in self.host.options:
-            self.host.service.call("write", self.descriptor, b"unfinished")
-            self.written.append("unfinished")
+        self.host.service.call("write", self.descriptor, b"unfinished")
+        self.written.append("unfinished")
 
     def check(self) -> None:
         may_be_lost = {
@@ -182,21 +173,16 @@ def test_outage_outlasts_the_timeout(cluster: Cluster, fleet: Fleet) -> None:
         return True
 
     def try_calls(cell: Cell) -> None:
-        opens, syncs = {
-            "calls fail with `EIO`": (False, False),
-            "writes to open files go on; syncs and opens fail": (False, False),
-            "writes and syncs go on; opens fail": (False, True),
-            "opens for appending go on too": (True, True),
-        }[cell.promise]
-        assert works(lambda: cell.write("first", synced=True)) == syncs, cell.host.options
-        assert works(lambda: cell.host.open(f"new-{cell.log}")) == opens, cell.host.options
+        goes_on = {"calls fail with `EIO`": False, "logging goes on": True}[cell.promise]
+        assert works(lambda: cell.write("first", synced=True)) == goes_on, cell.host.options
+        assert works(lambda: cell.host.open(f"new-{cell.log}")) == goes_on, cell.host.options
 
     with row(cluster, fleet, LONG_OUTAGE, "timeout=10s") as cells:
-        spooling = [cell for cell in cells if "go on" in cell.promise]
+        spooling = [cell for cell in cells if cell.host.has_spool]
         with outage(cluster, kill=True):
             for_each(cells, try_calls)
             for cell in spooling:  # the failed calls have shown that the timeout has passed
-                cell.write("late", synced=cell.syncs_locally)
+                cell.write("late", synced=True)
         for cell in spooling:
             cell.host.await_drained()
             assert cell.host.lines_of(cell.log) == cell.written

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import STAGE, Cluster
+from cluster import STAGE, Cluster, environment
 from explore.habits.events import copy_with_sendfile
 from explore.habits.programs import APPEND, REDIRECT
 from explore.habits.writers import bound
@@ -91,3 +91,29 @@ def test_writers_of_rotated_logs_go_on(
     for name, lines in written.items():
         files = contents(cluster.m / name)
         assert files == [lines[0], b"".join(lines[1:-2]), b"".join(lines[-2:])], name
+
+
+def test_mount_without_options_keeps_its_defaults(
+    make_cluster: Callable[..., Cluster], tmp_path: Path
+) -> None:
+    def behavior(log: int) -> tuple[str, bool]:
+        before = os.fstat(log).st_size
+        os.write(log, b"unfinished")
+        holds_back = os.fstat(log).st_size == before
+        os.write(log, b"\n")
+        return cluster.json("mount-stats", point)["options"], holds_back
+
+    cluster, program, point = make_cluster(mounts=1), tmp_path / "mount.appendfs", tmp_path / "m"
+    install(Path(os.environ["APPENDFS_RELEASED_STAGE"]), program)
+    point.mkdir()
+    run(program, cluster.master, point, env=environment(**cluster.identity("mount1")))
+    try:
+        with opened(point / "app.log") as log:
+            released = behavior(log)
+            install(STAGE, program)
+            cluster.cli("mount-restart", point)
+            assert program.samefile(f"/proc/{cluster.json('mount-stats', point)['daemon_pid']}/exe")
+            assert behavior(log) == released
+    finally:
+        run("umount", point)
+    assert (cluster.m / "app.log").read_text() == "unfinished\n" * 2

@@ -419,9 +419,10 @@ def test_read_only_mount(cluster: Cluster, here: Here, tmp_path: Path) -> None:
     assert (here.m / "log").read_text() == "line\n" * 2
 
 
-def test_no_notifier_without_the_option(cluster: Cluster, inotify_mount: Path) -> None:
-    assert find_notifiers(inotify_mount)
-    assert not find_notifiers(cluster.m)
+def test_no_notifier_with_noinotify(cluster: Cluster) -> None:
+    assert find_notifiers(cluster.m)
+    with cluster.mounted("noinotify") as point:
+        assert not find_notifiers(point)
 
 
 def test_directory_that_is_made_again_is_reported(here: Here, local: Path) -> None:

@@ -273,8 +273,8 @@ def test_a_limit_that_prevents_a_keeper_fails_only_a_mount_that_asks_for_one(
 
 
 def invalidator_of(keeper: int) -> int:
-    (child,) = wait_until(lambda: children_of(daemon_of(keeper)))
-    return int(child)
+    return int(wait_until(
+        lambda: run("pgrep", "--parent", daemon_of(keeper), "--exact", "appendfs-inval").stdout))
 
 
 def test_listed_entries_are_cached_and_invalidated(cluster: Cluster, point: Path) -> None:

@@ -1,4 +1,4 @@
-"""The mount options `lines` and `logger`."""
+"""Whole lines, which every mount keeps by default, and the mount option `logger`."""
 
 import contextlib
 import errno
@@ -18,13 +18,6 @@ from harness.logs import APPEND, opened
 from harness.pid_namespace import mounted_in_pid_namespace
 from harness.processes import kill_daemon
 from tools import bash, fails_with, run, wait_until
-
-
-@pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    one = Cluster(mount_options="lines")
-    yield one
-    one.close()
 
 
 def test_buffered_jobs_of_two_hosts_tear_no_line(here: Here) -> None:
@@ -130,7 +123,7 @@ def test_unfinished_line_of_a_sealed_file_fails_the_sync(here: Here) -> None:
 def test_killed_daemons_keep_unfinished_lines(here: Here) -> None:
     text = b"".join(b"line %d\n" % number for number in range(20000))
     script = f"head -c -3 | dd obs=5 status=none >> $0/{here.m.name}/log"
-    with here.cluster.mounted("lines") as point:
+    with here.cluster.mounted() as point:
         keeper = here.cluster.json("mount-stats", point)["pid"]
         with subprocess.Popen(["bash", "-c", script, point], stdin=subprocess.PIPE) as writer:
             assert writer.stdin
@@ -167,7 +160,7 @@ def test_logger_gives_each_mount_a_spool_and_yields_to_other_options(
         assert len(os.listdir(var_spool / "appendfs-logger")) == 2
         bash(f"echo one >> {plain}{here.name}/log")
     with cluster.mounted("logger,ro") as reader:
-        assert implied & options_of(cluster, reader) == {"inotify"}
+        assert implied & options_of(cluster, reader) == {"lines", "keep_removed", "inotify"}
     assert (here.m / "log").read_bytes() == b"one\n"
 
 

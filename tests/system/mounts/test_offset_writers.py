@@ -16,13 +16,6 @@ REDIRECT = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
 READ_AND_APPEND = os.O_RDWR | os.O_CREAT | os.O_APPEND
 
 
-@pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    one = Cluster(mount_options="lines")
-    yield one
-    one.close()
-
-
 def rotate_log(here: Here, is_noticed: bool = True) -> None:
     run("cat", here.m / "log")
     rotate(here.cluster, f"{here.name}/log", *([here.m] if is_noticed else []))
@@ -72,7 +65,7 @@ def test_holes_survive_a_rotation(here: Here, is_noticed: bool) -> None:
 
 
 def test_position_in_a_rotated_log_survives_the_daemon(here: Here) -> None:
-    with here.cluster.mounted("lines") as point:
+    with here.cluster.mounted() as point:
         keeper = here.cluster.json("mount-stats", point)["pid"]
         with opened(point / here.m.name / "log", REDIRECT) as log:
             os.write(log, b"1\n")
@@ -104,7 +97,7 @@ def test_largest_atomic_write_is_one_request(here: Here) -> None:
 
 
 def test_second_writer_does_not_overtake_an_unfinished_line(here: Here) -> None:
-    with here.cluster.mounted("lines", here.name) as point:
+    with here.cluster.mounted(subdirectory=here.name) as point:
         with opened(point / "a", os.O_WRONLY | os.O_CREAT) as first:
             os.write(first, b"abc")
             assert bash("echo new > a", cwd=point, check=False).returncode != 0

@@ -102,7 +102,7 @@ def test_times_that_are_not_kept(here):
 def test_times_that_are_set_while_a_write_is_queued(here):
     with opened(here.m / "f", os.O_WRONLY | os.O_CREAT | os.O_APPEND) as fd:
         for i in range(20):
-            os.write(fd, b"x")
+            os.write(fd, b"x\n")
             os.utime(fd, ns=(10**18, 10**18 + i))
             assert os.fstat(fd).st_mtime_ns == 10**18 + i
     assert os.stat(here.m2 / "f").st_mtime_ns == 10**18 + 19

@@ -97,7 +97,7 @@ def test_what_is_told_of_a_file(here):
     os.mknod(path)  # for who opens it, a chunk may be made before he writes
     assert os.getxattr(path, "appendfs.chunks") == b""
     with opened(path, os.O_WRONLY | os.O_APPEND) as fd:
-        os.write(fd, b"x" * 1000)
+        os.write(fd, b"x" * 999 + b"\n")
         assert os.getxattr(path, "appendfs.length") == b"1000"
     wait_until(lambda: os.getxattr(path, "appendfs.health") == b"ok")
     chunks = os.getxattr(here.m2 / "f", "appendfs.chunks").decode().splitlines()

@@ -76,7 +76,7 @@ def test_purge_warns_of_an_open_file_whose_directory_is_gone(here: Here) -> None
     cluster = here.cluster
     cluster.cli("trash", "keep", "off")
     (here.m / "web").mkdir()
-    with opened(here.m / "web" / "app.log"):
+    with cluster.mounted("nokeep_removed", here.name) as point, opened(point / "web/app.log"):
         cluster.cli("rm", "-r", f"{here.name}/web")
         assert "path is unknown" in cluster.cli("trash", "purge", here.name).stderr
         assert "?/app.log" in cluster.cli("trash", "ls").stdout
@@ -85,7 +85,7 @@ def test_purge_warns_of_an_open_file_whose_directory_is_gone(here: Here) -> None
 def test_purge_warns_if_its_path_selects_nothing(here: Here) -> None:
     here.cluster.cli("trash", "keep", "off")
     (here.m / "web").mkdir()
-    with opened(here.m / "web" / "app.log"):
+    with here.cluster.mounted("nokeep_removed", here.name) as point, opened(point / "web/app.log"):
         here.cluster.cli("rm", f"{here.name}/web/app.log")
         (here.m / "web").rename(here.m / "old")
         purge = here.cluster.cli("trash", "purge", f"{here.name}/web/app.log")
