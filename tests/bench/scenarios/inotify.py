@@ -83,9 +83,9 @@ def cpu_seconds(pids: list[int]) -> float:
     return sum(int(stat.read_text().split()[0]) for stat in threads) / 1e9
 
 
-def print_idle_cost(cluster: Cluster, point: Path) -> None:
+def print_idle_cost(cluster: Cluster, point: Path, silent: Path) -> None:
     groups = {
-        "without the option": [cluster.json("mount-stats", cluster.m2)["daemon_pid"]],
+        "without the option": [cluster.json("mount-stats", silent)["daemon_pid"]],
         "with the option": [find_daemon(point), *find_notifiers(point)],
     }
     before = {name: cpu_seconds(pids) for name, pids in groups.items()}
@@ -103,7 +103,8 @@ def main() -> None:
     if arguments.samples < 2 or arguments.rounds < 2:
         parser.error("--samples and --rounds must be at least 2")
     with contextlib.closing(Cluster()) as cluster, cluster.mounted("inotify") as point:
-        print_idle_cost(cluster, point)
+        with cluster.mounted("noinotify") as silent:
+            print_idle_cost(cluster, point, silent)
         for name in ("delay", "cost"):
             (cluster.m / name).mkdir()
         print_delays(cluster.m / "delay", point / "delay", arguments.samples)
