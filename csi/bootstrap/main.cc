@@ -23,7 +23,7 @@ namespace {
 
 constexpr Duration kStartRetryInterval = std::chrono::seconds(1);
 constexpr Duration kRefreshInterval = std::chrono::seconds(5);
-constexpr uint32_t kNobody = 65534;  // as for `appendfs admin invite --rights read`
+constexpr uint32_t kUnprivilegedId = 65534;  // as for `appendfs admin invite --rights read`
 
 struct BootstrapOptions {
   std::string task;
@@ -83,8 +83,8 @@ absl::StatusOr<std::map<std::string, v1::InviteRequest>> ParseSecrets(
     if (request.export_().has_owner()) continue;
     if (request.export_().rights() == v1::RIGHTS_READ) {
       v1::Export::Owner& reader = *request.mutable_export_()->mutable_read_as();
-      reader.set_uid(kNobody);
-      reader.set_gid(kNobody);
+      reader.set_uid(kUnprivilegedId);
+      reader.set_gid(kUnprivilegedId);
     } else {
       // The cluster trusts the user ids of such a node, so it must not reach other nodes' logs.
       request.set_per_host(true);

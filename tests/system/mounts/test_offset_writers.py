@@ -2,11 +2,9 @@
 
 import errno
 import os
-from collections.abc import Iterator
 
 import pytest
 
-from cluster import Cluster
 from harness.here import Here
 from harness.logs import APPEND, opened, rotate
 from harness.processes import kill_daemon
