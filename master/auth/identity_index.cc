@@ -23,8 +23,9 @@ void AddUnsafeGuests(const KeyValueReader& tables, const IdentityRecords& identi
     const bool is_host =
         ParentOfHostDirectory(tables, InodeId(terms.directory())).value_or(InodeId()) != InodeId();
     if (is_host && terms.has_owner()) unsafe.hosts_with_owner.push_back(identity.name());
-    // A Kubernetes node reads a volume as its owner, and a host's logs are its own.
-    if (!is_host && !terms.has_owner()) unsafe.readers.push_back(identity.name());
+    // A host's logs are its own, and a node of the CSI driver checks the modes for each pod.
+    if (!is_host && !terms.has_owner() && !identity.name().starts_with("csi."))
+      unsafe.readers.push_back(identity.name());
   }
 }
 
