@@ -477,6 +477,7 @@ absl::StatusOr<std::optional<MasterLocks::Holder>> MasterLocks::Test(const FileL
 v1::ReclaimLocksRequest MasterLocks::ListHeld(ClientId client) const {
   v1::ReclaimLocksRequest request;
   request.set_client_id(client.value());
+  request.set_incarnation(session_.lock_incarnation());
   for (const auto& [key, held] : held_)
     for (const LockRanges::Range& range : held.ranges.All())
       *request.add_locks() =

@@ -129,7 +129,10 @@ void Session::Use(const v1::OpenSessionResponse& response) {
   saved_.clear_join();
   // A session that replaces another has no open files at the master yet, so a process that adopts
   // it must reclaim them.
-  if (id_) saved_.set_incarnation(0);
+  if (id_)
+    saved_.set_incarnation(0);
+  else
+    lock_incarnation_ = response.incarnation();
   Save();
   id_ = id;
   incarnation_ = leader_ = response.incarnation();
@@ -258,7 +261,7 @@ absl::StatusOr<v1::KeepAliveResponse> Session::Reclaim(v1::KeepAliveRequest requ
       response.ok() && listener_->OnMasterRestarted(ClientId(request.client_id())).ok();
   absl::MutexLock lock(&mutex_);
   if (reclaimed) {
-    incarnation_ = response->incarnation();
+    lock_incarnation_ = incarnation_ = response->incarnation();
     leader_ = std::max(leader_, incarnation_);  // an even newer leader gets the next reclaim
   } else if (!HasReason(response.status(), v1::SESSION_EXPIRED)) {
     Await(mutex_, absl::Condition(&stopping_), kReclaimRetryDelay);
@@ -311,6 +314,7 @@ void Session::Renew() {
     absl::MutexLock lock(&mutex_);
     reclaim.set_client_id(id_.value());
     reclaim.set_incarnation(incarnation_);
+    lock_incarnation_ = incarnation_;
   }
   reclaim.set_follows_logs(true);
   AddOpenFiles(reclaim);

@@ -97,6 +97,9 @@ class Session {
     return saved_.root_path();
   }
 
+  // Returns the last incarnation of the master that has known this client's locks, or 0.
+  uint64_t lock_incarnation() const { return lock_incarnation_; }
+
   // Returns the master's response to the opening of the current session.
   v1::OpenSessionResponse opening_response() const {
     absl::MutexLock lock(&mutex_);
@@ -178,6 +181,8 @@ class Session {
   mutable absl::Mutex mutex_;
   ClientId id_ ABSL_GUARDED_BY(mutex_);
   v1::OpenSessionResponse saved_ ABSL_GUARDED_BY(mutex_);  // the session as the journal has it
+  // During Listener::OnNewSession, this still describes the ended session.
+  std::atomic<uint64_t> lock_incarnation_ = 0;
   // The incarnation of the master that knows this client's open files and locks.
   uint64_t incarnation_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t leader_ ABSL_GUARDED_BY(mutex_) = 0;  // incarnation of the latest known leader

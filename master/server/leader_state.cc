@@ -27,6 +27,7 @@
 #include "master/sessions/locks.h"
 #include "master/sessions/sessions.h"
 #include "master/state/format.h"
+#include "master/state/incarnations.h"
 #include "master/state/rotation_rules.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -109,13 +110,20 @@ absl::Status LeaderState::OpenChunks() {
                             Sessions::Create(session_options, *opened_.log, open_inodes_, clock_));
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t next_inode,
                             GetNumber(*opened_.log->Snapshot(), layout::kNextInodeKey));
+  // A leader grants no lock in its grace period while a client is missing, so a quick series of
+  // elections costs no lock. Half of that period leaves a margin for the masters' clocks.
+  APPENDFS_ASSIGN_OR_RETURN(
+      const uint64_t last_granting,
+      LastLongIncarnation(*opened_.log->Snapshot(), opened_.incarnation, Locks::kGrace / 2));
   locks_ = std::make_unique<Locks>(
       *sessions_, sessions_->MayHaveLocks(), clock_,
-      FormerHolders::Options{InodeId(next_inode), [this](InodeId inode, TailEpoch& ending) {
+      FormerHolders::Options{InodeId(next_inode),
+                             [this](InodeId inode, TailEpoch& ending) {
                                const absl::StatusOr<InodeId> current =
                                    CurrentFileOf(*opened_.log->Snapshot(), inode);
                                return current.ok() && chunks_->FenceTail(*current, ending);
-                             }});
+                             }},
+      last_granting);
   sessions_->OnEnd([this](ClientId client) {
     locks_->EndClient(client);
     peers_->Remove(client);

@@ -58,10 +58,11 @@ bool FormerHolders::IsUncontested(ClientId client, const FileLock& lock) const {
 }
 
 Locks::Locks(SessionTable& sessions, const std::vector<ClientId>& holders, const Clock& clock,
-             FormerHolders::Options fencing)
+             FormerHolders::Options fencing, uint64_t last_granting)
     : sessions_(sessions),
       clock_(clock),
       grace_end_(clock.Monotonic() + kGrace),
+      last_granting_(last_granting),
       to_reclaim_(holders.begin(), holders.end()),
       former_holders_(std::move(fencing), holders) {}
 
@@ -314,14 +315,16 @@ v1::ReclaimLocksResponse Locks::ApplyReclaim(const v1::ReclaimLocksRequest& requ
   {
     absl::MutexLock locked(&mutex_);
     const bool in_time = InGrace() && holder == client && to_reclaim_.contains(client);
+    const bool has_missed_term =
+        request.incarnation() != 0 && request.incarnation() < last_granting_;
     // That a lock is free is not enough, because another client may have held it in the meantime.
     // All locks are judged first, because granting one ends the lapse of its owner's other ranges.
     std::vector<std::optional<FileLock>> wanted(request.locks_size());
     for (int i = 0; i < request.locks_size(); ++i) {
       const absl::StatusOr<FileLock> lock = FromProto(request.locks(i));
       if (!lock.ok() || refused.contains(i)) continue;
-      if (in_time || table_.Has(client, *lock) || table_.HasLapsed(holder, *lock) ||
-          former_holders_.IsUncontested(holder, *lock))
+      if (table_.Has(client, *lock) || table_.HasLapsed(holder, *lock) ||
+          (!has_missed_term && (in_time || former_holders_.IsUncontested(holder, *lock))))
         wanted[i] = *lock;
     }
     for (uint32_t i = 0; i < wanted.size(); ++i) {

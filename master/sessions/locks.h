@@ -106,9 +106,10 @@ class Locks {
   // The grace period. A client that is still alive reclaims its locks within a few seconds.
   static constexpr Duration kGrace = std::chrono::seconds(20);
 
-  // `holders` are the clients from before the restart or failover that may hold locks.
+  // `holders` are the clients from before the restart or failover that may hold locks. They lose
+  // those that they last had before the incarnation `last_granting`, which may have passed them on.
   Locks(SessionTable& sessions, const std::vector<ClientId>& holders, const Clock& clock,
-        FormerHolders::Options fencing = {});
+        FormerHolders::Options fencing = {}, uint64_t last_granting = 0);
 
   // Each RPC fails with SESSION_EXPIRED if the client has no session.
   using SetDone = absl::AnyInvocable<void(absl::StatusOr<v1::SetLockResponse>) &&>;
@@ -169,6 +170,7 @@ class Locks {
   SessionTable& sessions_;
   const Clock& clock_;
   const Duration grace_end_;
+  const uint64_t last_granting_;
 
   absl::Mutex mutex_;
   LockTable table_ ABSL_GUARDED_BY(mutex_);

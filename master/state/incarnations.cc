@@ -49,6 +49,18 @@ absl::Status RecordIncarnation(KeyValueTransaction& tables, uint64_t incarnation
   return absl::OkStatus();
 }
 
+absl::StatusOr<uint64_t> LastLongIncarnation(const KeyValueReader& tables, uint64_t current,
+                                             Duration term) {
+  for (; current > 1; --current) {
+    APPENDFS_ASSIGN_OR_RETURN(const auto next, FindIncarnation(tables, current));
+    APPENDFS_ASSIGN_OR_RETURN(const auto previous, FindIncarnation(tables, current - 1));
+    if (!next || !previous || next->started_ns() < previous->started_ns() ||
+        std::chrono::nanoseconds(next->started_ns() - previous->started_ns()) >= term)
+      return current - 1;
+  }
+  return 0;
+}
+
 absl::StatusOr<std::optional<v1::MetadataPosition>> ReadPosition(const KeyValueReader& tables,
                                                                  uint64_t generation) {
   // Use the stored incarnation, not the caller's: the tables of a deposed leader advance with its

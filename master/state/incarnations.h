@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "common/clock.h"
 #include "common/status.h"
 #include "master/tables/kv.h"
 #include "proto/position.pb.h"
@@ -16,6 +17,11 @@ namespace appendfs {
 
 // Records the start of an incarnation. Its first operation must call this.
 absl::Status RecordIncarnation(KeyValueTransaction& tables, uint64_t incarnation, uint64_t now_ns);
+
+// Returns the last incarnation before `current` that may have led for `term` or longer, by the
+// times at which it and its successor have started.
+absl::StatusOr<uint64_t> LastLongIncarnation(const KeyValueReader& tables, uint64_t current,
+                                             Duration term);
 
 // Returns the position of the end of the log in `tables`, or nullopt if the latest incarnation has
 // no record.

@@ -257,6 +257,21 @@ TEST_F(LockFencingTest, LateReclaim_SucceedsOnlyWithoutARequestInBetween) {
   }
 }
 
+TEST_F(LocksTest, ReclaimAfterAMissedTerm_LockStaysLost) {
+  constexpr uint64_t kLastGranting = 5;
+  for (const Duration delay : {Duration::zero(), Locks::kGrace})
+    for (const uint64_t incarnation : {0, 4, 5, 6}) {
+      locks_ = std::make_unique<Locks>(sessions_, std::vector{kOneClient}, clock_,
+                                       FormerHolders::Options{InodeId(8)}, kLastGranting);
+      clock_.Advance(delay);
+      v1::ReclaimLocksRequest request;
+      request.set_client_id(kOneClient.value());
+      request.set_incarnation(incarnation);
+      *request.add_locks() = Spec();
+      EXPECT_EQ(Reclaim(request, {}).lost_size(), incarnation == 4 ? 1 : 0) << incarnation;
+    }
+}
+
 TEST_F(LockFencingTest, UnlockOvertakesALateReclaim_LockStaysFree) {
   is_fenced_ = true;
   StartLeader({kOneClient}, InodeId(8));

@@ -127,3 +127,33 @@ def test_late_reclaim_gets_only_the_locks_that_did_not_pass_on(
         await_loss(taken)
         kept.write(b"line\n", sync=True)
         assert start(here.m / "kept").ask(EXCLUSIVE) == "EAGAIN"
+
+
+def test_lock_that_passed_on_in_a_missed_term_stays_lost(
+    make_cluster: Callable[..., Cluster]
+) -> None:
+    """The third master does not know what the second has granted."""
+    here = Here(make_cluster(), "missed")
+    with here.cluster.mounted(subdirectory=here.name) as point, programs() as start:
+        holder = holding(start, point / "log", EXCLUSIVE)
+        with paused(here.cluster.json("mount-stats", point)["daemon_pid"]):
+            here.cluster.restart("master")
+            assert holding(start, here.m / "log", "fcntl.flock(fd, EX)").ask(UNLOCK) == DONE
+            here.cluster.restart("master")
+        assert start(here.m / "other").ask("fcntl.flock(fd, EX)") == DONE  # after the reclaims
+        assert start(here.m / "log").ask(EXCLUSIVE) == DONE
+        await_loss(holder)
+
+
+def test_lock_survives_a_missed_term_that_was_too_short_to_grant_it(
+    make_cluster: Callable[..., Cluster]
+) -> None:
+    here = Here(make_cluster(), "short")
+    with here.cluster.mounted(subdirectory=here.name) as point, programs() as start:
+        holder = holding(start, point / "log", EXCLUSIVE)
+        with paused(here.cluster.json("mount-stats", point)["daemon_pid"]):
+            here.cluster.restart("master")
+            here.cluster.restart("master")
+        assert start(here.m / "other").ask("fcntl.flock(fd, EX)") == DONE  # after the reclaims
+        assert start(here.m / "log").ask(EXCLUSIVE) == "EAGAIN"
+        holder.write(b"line\n", sync=True)
