@@ -71,8 +71,9 @@ class OfflineAccess {
   // Returns the directory and the name of each entry that was reported as missing, and has turned
   // out to exist since the last call.
   virtual std::set<std::pair<InodeId, std::string>> TakeWronglyMissing() = 0;
-  // Returns the lines that were synced before they were complete.
   virtual UnfinishedLines& unfinished_lines() = 0;
+  // See Spool::SavePath.
+  virtual void SavePath(InodeId log) = 0;
   // Returns a sequence number between those of the batches so far and all later ones.
   virtual Sequence ReserveSequence() = 0;
   // Waits until the log's records so far are durable, in the cluster or in the spool.

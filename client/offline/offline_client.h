@@ -114,6 +114,7 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
     return local_->TakeWronglyMissing();
   }
   UnfinishedLines& unfinished_lines() override { return components_.spool()->unfinished_lines(); }
+  void SavePath(InodeId log) override { components_.spool()->spool().SavePath(log); }
   Sequence ReserveSequence() override { return components_.sequences().Next(); }
   absl::Status AwaitDurable(InodeId log) override;
   absl::StatusOr<bool> AwaitDelivery(InodeId log) override;

@@ -227,7 +227,12 @@ absl::StatusOr<BacklogDropped> ClientSpool::Drop(const BacklogToDrop& request) {
   APPENDFS_ASSIGN_OR_RETURN(total.is_audited, RunInBackground(add_report));
   LOG(WARNING) << EscapeControls(request.user) << " drops " << report.bytes() << " bytes of '"
                << EscapeControls(report.path()) << "' from the spool: inode=" << report.inode();
-  const absl::Status erased = spool_->Drop(logs, kEraseTimeout);
+  absl::Status erased = spool_->Drop(logs, kEraseTimeout);
+  // A saved line may be the start of a dropped record. One that is still unfinished is saved again.
+  std::map<InodeId, Sequence> lines = lines_->Sequences();
+  for (const SpoolBacklog& log : logs)
+    if (lines.contains(log.inode))
+      erased.Update(lines_->Apply({{log.inode, lines[log.inode], {}}}));
   BacklogDropped dropped = TotalOf(logs);
   dropped.is_audited = total.is_audited;
   if (dropped.bytes > total.bytes) {  // the program has written more during the first report

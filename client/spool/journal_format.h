@@ -21,7 +21,7 @@ namespace appendfs {
 //     paths                    of the files that have batches here (spooled_paths.h)
 //     names, pending           only with the option `offline` (client/offline/offline_format.h)
 //     refused/PATH.inode-17    records that could not be appended, concatenated
-//     unfinished               lines that were synced before their end (unfinished_lines.h)
+//     unfinished               lines that still lack their newline (unfinished_lines.h)
 //     dropped                  drops that the master has not audited yet (drop_reports.h)
 //     masters                  where the cluster was last reached (spool_masters.h)
 //     room                     reserved space, freed for refused/ when the disk is full

@@ -260,6 +260,15 @@ void Spool::DropAndCount(InodeId inode, Sequence through) {
   dropped_[inode].bytes += before.bytes - after.bytes;
 }
 
+void Spool::SavePath(InodeId log) {
+  absl::MutexLock lock(&mutex_);
+  if (stopped_ || !hooks_.path_of) return;
+  thread_.Post([this, log] {
+    core_->SetPath(log, hooks_.path_of(log));
+    core_->SavePaths();
+  });
+}
+
 void Spool::Recount() {
   absl::MutexLock lock(&mutex_);
   if (stopped_) return;

@@ -101,6 +101,8 @@ class Spool {
   // Deletes all records of these logs, and waits until no file in the directory contains them.
   // Sets their `records` and `bytes` to what was deleted, because writers may have added more.
   absl::Status Drop(std::vector<SpoolBacklog>& logs, Duration timeout);
+  // Saves the path of a log that has an unfinished line, for `spool ls` and for refused/.
+  void SavePath(InodeId log);
   // Measures the directory and the disk again, because others may have changed them.
   void Recount();
   // Leaves a note in refused/ that so many records are sent again under a new session. Blocks.

@@ -103,7 +103,7 @@ absl::StatusOr<std::unique_ptr<SpoolCore>> SpoolCore::Open(FileSystem& disk, std
 absl::Status SpoolCore::RecoverLines() {
   absl::StatusOr<UnfinishedLines::ByLog> lines = UnfinishedLines::Read(disk_, directory_);
   if (HasReason(lines.status(), v1::CHECKSUM_MISMATCH)) {
-    refused_.NoteLoss(StrCat(FromAbsl(lines.status().message()), ": its synced lines are lost"));
+    refused_.NoteLoss(StrCat(FromAbsl(lines.status().message()), ": its lines are lost"));
     UnfinishedLines::Write(disk_, directory_, {}).IgnoreError();
     return absl::OkStatus();
   }
@@ -289,7 +289,8 @@ void SpoolCore::NoteDuplicates(uint64_t records) {
 void SpoolCore::Recount() {
   refused_.Recount();
   other_bytes_ = 0;
-  for (const char* name : {"room", "room-for-moves", "names", "pending", "paths", "locks"}) {
+  for (const char* name : {"room", "room-for-moves", "names", "pending", "paths", "locks",
+                           UnfinishedLines::kFileName}) {
     const auto file = disk_.Open(StrCat(directory_, "/", name), FileSystem::OpenMode::kRead);
     if (file.ok()) other_bytes_ += (*file)->Size().value_or(0);
   }
@@ -474,7 +475,7 @@ absl::Status SpoolCore::Write(Output& output) {
     APPENDFS_RETURN_IF_ERROR(locks_.Save());
     APPENDFS_ASSIGN_OR_RETURN(locations, journal_->Append(entries));
   }
-  refused_.paths().Save([this](InodeId inode) { return queues_.contains(inode); });
+  SavePaths();
   std::vector<SpoolJournal::Location> batch_locations;
   for (size_t i = 0; i < entries.size(); ++i)
     if (!entries[i].record.mark && !entries[i].record.moved_to)

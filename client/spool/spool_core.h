@@ -85,6 +85,10 @@ class SpoolCore {
   void Put(InodeId inode, SpooledBatch batch);
   // Records the file's path, in case its records end up in refused/.
   void SetPath(InodeId inode, const std::string& path) { refused_.paths().Set(inode, path); }
+  // Saves the recorded paths now, and not with the next batch.
+  void SavePaths() {
+    refused_.paths().Save([this](InodeId inode) { return queues_.contains(inode); });
+  }
   void SetLockSession(InodeId inode, ClientId session) { locks_.Set(inode, session); }
   // Makes the next Work write immediately, because a caller is waiting for durability.
   void Expedite() { urgent_ = true; }

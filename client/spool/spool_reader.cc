@@ -7,6 +7,7 @@
 #include "client/spool/journal.h"
 #include "client/spool/spool_identity.h"
 #include "client/spool/spooled_paths.h"
+#include "client/spool/unfinished_lines.h"
 #include "common/os/file_system.h"
 #include "common/str_cat.h"
 
@@ -31,6 +32,7 @@ struct SpoolReader::Snapshot {
   std::unique_ptr<FileSystem> own_disk;  // null if the caller has provided the file system
   std::unique_ptr<SpoolJournal> journal;
   std::map<InodeId, std::vector<SpoolJournal::Found>> batches;
+  UnfinishedLines::ByLog lines;  // each follows the batches of its log
 };
 
 SpoolReader::SpoolReader() : snapshot_(std::make_unique<Snapshot>()) {}
@@ -52,6 +54,9 @@ absl::StatusOr<SpoolReader> SpoolReader::Open(FileSystem& disk, const std::strin
     return MakeError(v1::INVALID, StrCat(directory, " is not a spool; give the directory of the ",
                                          "option spool=, which `appendfs mount-stats` shows"));
   SpoolReader reader;
+  // A line moves from this file to the journal, so this order misses none.
+  absl::StatusOr<UnfinishedLines::ByLog> lines = UnfinishedLines::Read(disk, directory);
+  if (!HasReason(lines.status(), v1::CHECKSUM_MISMATCH)) APPENDFS_RETURN_IF_ERROR(lines.status());
   std::vector<SpoolJournal::Found> found;
   APPENDFS_ASSIGN_OR_RETURN(reader.snapshot_->journal, OpenJournalToRead(disk, directory, found));
   reader.damaged_bytes_ = reader.snapshot_->journal->damaged_bytes();
@@ -60,16 +65,29 @@ absl::StatusOr<SpoolReader> SpoolReader::Open(FileSystem& disk, const std::strin
     reader.damaged_bytes_ += reader.snapshot_->journal->missing_bytes();
   for (const SpoolJournal::Found& batch : SpoolJournal::PendingBatches(std::move(found)))
     reader.snapshot_->batches[batch.record.inode].push_back(batch);
+  if (!lines.ok()) {
+    const std::string path = StrCat(directory, "/", UnfinishedLines::kFileName);
+    reader.damaged_bytes_ += std::max<size_t>(ReadWholeFile(disk, path).value_or("").size(), 1);
+  }
+  for (auto& [log, line] : std::move(lines).value_or(UnfinishedLines::ByLog())) {
+    const std::vector<SpoolJournal::Found>& batches = reader.snapshot_->batches[log];
+    if (batches.empty() || batches.back().record.sequence < line.sequence)
+      reader.snapshot_->lines[log] = std::move(line);
+  }
   const SpooledPaths paths(disk, directory);
   for (const auto& [inode, batches] : reader.snapshot_->batches) {
-    PendingFile file{.inode = inode,
-                     .path = paths.PathOf(inode),
-                     .oldest_ns = batches.front().record.written_ns,
-                     .newest_ns = batches.back().record.written_ns};
-    for (const SpoolJournal::Found& batch : batches) {
-      file.records += batch.record.records;
-      file.bytes += batch.record.bytes;
-    }
+    PendingFile file{.inode = inode, .path = paths.PathOf(inode)};
+    const auto add = [&file](uint64_t records, uint64_t bytes, uint64_t written_ns) {
+      if (file.oldest_ns == 0) file.oldest_ns = written_ns;
+      file.newest_ns = written_ns;
+      file.records += records;
+      file.bytes += bytes;
+    };
+    for (const SpoolJournal::Found& batch : batches)
+      add(batch.record.records, batch.record.bytes, batch.record.written_ns);
+    if (const auto line = reader.snapshot_->lines.find(inode);
+        line != reader.snapshot_->lines.end())
+      add(1, line->second.bytes.size(), line->second.written_ns);
     reader.files_.push_back(std::move(file));
   }
   if (std::ranges::find(names, "refused") != names.end())
@@ -101,7 +119,8 @@ absl::Status SpoolReader::Read(InodeId inode,
     APPENDFS_RETURN_IF_ERROR(entry.status());
     APPENDFS_RETURN_IF_ERROR(sink(entry->bytes.view()));
   }
-  return absl::OkStatus();
+  const auto line = snapshot_->lines.find(inode);
+  return line == snapshot_->lines.end() ? absl::OkStatus() : sink(line->second.bytes);
 }
 
 }  // namespace appendfs

@@ -17,7 +17,8 @@ class FileSystem;
 
 // A read-only snapshot of the records that are waiting in a spool directory. It needs no cluster,
 // takes no lock and writes nothing, so a client may be using the spool at the same time. A batch
-// that was delivered but is not marked yet counts as waiting. Not thread-safe.
+// that was delivered but is not marked yet counts as waiting, and so does an unfinished line. Not
+// thread-safe.
 class SpoolReader {
  public:
   struct PendingFile {

@@ -30,7 +30,8 @@ absl::StatusOr<UnfinishedLines::ByLog> UnfinishedLines::Read(FileSystem& disk,
     if (!record) return damaged;
     const std::string_view bytes = rest.substr(kRecordHeaderBytes, record->bytes);
     if (bytes.size() != record->bytes || Crc32c(bytes) != record->crc32c) return damaged;
-    lines[record->inode] = {record->sequence, std::string(bytes), record->written_ns};
+    lines[record->inode] = {record->sequence, std::string(bytes), record->written_ns,
+                            record->records != 0};
     rest.remove_prefix(kRecordHeaderBytes + bytes.size());
   }
   return lines;
@@ -49,7 +50,7 @@ absl::Status UnfinishedLines::Write(FileSystem& disk, const std::string& spool,
                                   .sequence = line.sequence,
                                   .bytes = static_cast<uint32_t>(line.bytes.size()),
                                   .crc32c = Crc32c(line.bytes),
-                                  .records = 1,
+                                  .records = line.is_synced ? 1u : 0u,
                                   .written_ns = line.written_ns});
     text += line.bytes;
   }
@@ -57,33 +58,62 @@ absl::Status UnfinishedLines::Write(FileSystem& disk, const std::string& spool,
 }
 
 absl::Status UnfinishedLines::Save(InodeId log, Line line) {
-  absl::MutexLock lock(&mutex_);
-  lines_[log] = std::move(line);
-  return Write(disk_, spool_, lines_);
+  {
+    absl::MutexLock lock(&mutex_);
+    lines_[log] = std::move(line);
+    ++version_;
+  }
+  return Flush();
 }
 
-absl::Status UnfinishedLines::Erase(InodeId log, Sequence sequence) {
-  absl::MutexLock lock(&mutex_);
-  const auto found = lines_.find(log);
-  if (found == lines_.end() || found->second.sequence != sequence) return absl::OkStatus();
-  lines_.erase(found);
-  is_outdated_ = true;
-  APPENDFS_RETURN_IF_ERROR(Write(disk_, spool_, lines_));
-  is_outdated_ = false;
-  return absl::OkStatus();
+absl::Status UnfinishedLines::Apply(std::vector<Change> changes) {
+  for (auto& [log, before, line] : changes) {
+    absl::MutexLock lock(&mutex_);
+    const auto found = lines_.find(log);
+    if (before != (found == lines_.end() ? Sequence() : found->second.sequence)) continue;
+    if (line.bytes.empty())
+      lines_.erase(log);
+    else
+      lines_[log] = std::move(line);
+    ++version_;
+  }
+  return Flush();
 }
 
 absl::Status UnfinishedLines::Clear() {
-  absl::MutexLock lock(&mutex_);
-  if (lines_.empty() && !is_outdated_) return absl::OkStatus();
-  lines_.clear();
-  return Write(disk_, spool_, lines_);
+  {
+    absl::MutexLock lock(&mutex_);
+    version_ += lines_.size();
+    lines_.clear();
+  }
+  return Flush();
 }
 
-bool UnfinishedLines::Has(InodeId log, Sequence sequence) const {
+absl::Status UnfinishedLines::Flush() {
+  absl::MutexLock writing(&write_mutex_);
+  absl::ReleasableMutexLock lock(&mutex_);
+  const uint64_t version = version_;
+  if (version == written_version_) return absl::OkStatus();
+  const ByLog lines = lines_;
+  lock.Release();
+  APPENDFS_RETURN_IF_ERROR(Write(disk_, spool_, lines));
+  written_version_ = version;
+  return absl::OkStatus();
+}
+
+std::map<InodeId, Sequence> UnfinishedLines::Sequences() const {
   absl::MutexLock lock(&mutex_);
-  const auto found = lines_.find(log);
-  return found != lines_.end() && found->second.sequence == sequence;
+  std::map<InodeId, Sequence> sequences;
+  for (const auto& [log, line] : lines_) sequences[log] = line.sequence;
+  return sequences;
+}
+
+std::vector<InodeId> UnfinishedLines::SyncedLogs() const {
+  absl::MutexLock lock(&mutex_);
+  std::vector<InodeId> logs;
+  for (const auto& [log, line] : lines_)
+    if (line.is_synced) logs.push_back(log);
+  return logs;
 }
 
 UnfinishedLines::ByLog UnfinishedLines::All() const {

@@ -279,6 +279,7 @@ class LibfuseSession final : public Session {
 
   absl::Status Serve() override {
     if (is_inherited_) RepeatInit();
+    if (state_.synced_lines != nullptr) state_.synced_lines->Start();
     threads_.Run();
     if (error_ == 0) return absl::OkStatus();
     return ErrnoError("serve", "the mount", error_);

@@ -68,6 +68,12 @@ void OpenLogs::OnWrite(InodeId id, uint64_t owner) {
   absl::erase_if(log->found_ends, [owner](const auto& one) { return one.second.owner == owner; });
 }
 
+uint64_t OpenLogs::CountWrites(InodeId log) {
+  absl::MutexLock lock(&mutex_);
+  const OpenLog* const open = Find(log);
+  return open == nullptr ? 0 : open->writes;
+}
+
 void OpenLogs::OnStat(InodeId id, pid_t thread, pid_t process) {
   absl::MutexLock lock(&mutex_);
   if (OpenLog* const log = Find(id))

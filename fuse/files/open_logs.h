@@ -46,6 +46,8 @@ class OpenLogs {
   void EndRead(InodeId log, const Read& read, uint64_t bytes, std::optional<uint64_t> awaited_end,
                Duration now);
   void OnWrite(InodeId log, uint64_t owner);
+  // Returns how often OnWrite has been called for an open log.
+  uint64_t CountWrites(InodeId log);
   void OnStat(InodeId log, pid_t thread, pid_t process);
 
  private:

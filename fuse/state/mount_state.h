@@ -156,7 +156,7 @@ struct MountState {
   const std::unique_ptr<InheritedDescriptors> inherited;  // null without a spool
   const std::unique_ptr<SyncedLines> synced_lines =
       offline != nullptr && options.lines && options.ack == Ack::kSpool
-          ? std::make_unique<SyncedLines>(*offline, clock)
+          ? std::make_unique<SyncedLines>(*offline, client.locks(), files, open_logs, clock)
           : nullptr;
   // These three are null without the option `inotify`.
   const std::unique_ptr<KernelNames> kernel_names;

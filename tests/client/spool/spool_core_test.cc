@@ -82,6 +82,17 @@ TEST_F(SpoolCoreTest, PowerFails_UnfinishedLineGivesWayToItsCompleteLine) {
   EXPECT_THAT(loaded_[5], ElementsAre("3:two"));
 }
 
+TEST_F(SpoolCoreTest, LineIsSyncedDuringAWriteback_ItIsNotErased) {
+  UnfinishedLines lines(disk_, "/spool", {});
+  ASSERT_TRUE(lines.Apply({{InodeId(5), Sequence(), {Sequence(1), "o"}}}).ok());
+  EXPECT_FALSE(UnfinishedLines::Read(disk_, "/spool")->at(InodeId(5)).is_synced);
+  ASSERT_TRUE(lines.Save(InodeId(5), {Sequence(3), "tw", 0, /*is_synced=*/true}).ok());
+  ASSERT_TRUE(lines.Apply({{InodeId(5), Sequence(1), {}}}).ok());
+  EXPECT_TRUE(UnfinishedLines::Read(disk_, "/spool")->at(InodeId(5)).is_synced);
+  ASSERT_TRUE(lines.Apply({{InodeId(5), Sequence(3), {}}}).ok());
+  EXPECT_THAT(UnfinishedLines::Read(disk_, "/spool").value(), IsEmpty());
+}
+
 TEST_F(SpoolCoreTest, UnfinishedLinesAreDamaged_LossIsNoted) {
   ASSERT_TRUE(ReplaceFile(disk_, "/spool/unfinished", "rubbish").ok());
   Restart(/*power=*/true);

@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "client/spool/unfinished_lines.h"
 #include "tests/client/spool/spool_rig.h"
 
 namespace appendfs {
@@ -44,6 +45,31 @@ TEST_F(SpoolReaderTest, SomeAreDelivered_ReturnsTheRestByFile) {
   EXPECT_EQ(reader.files()[1].path, "");
   EXPECT_EQ(Cat(reader, 5), "two three");
   EXPECT_EQ(Cat(reader, 6), "other");
+}
+
+TEST_F(SpoolReaderTest, UnfinishedLines_FollowTheirBatchesUnlessALaterOneHasThem) {
+  Put(5, 1, "one\n");
+  Put(6, 5, "whole\n");
+  Work();
+  const UnfinishedLines::ByLog lines = {{InodeId(5), {Sequence(2), "tw"}},
+                                        {InodeId(6), {Sequence(3), "wh"}},
+                                        {InodeId(7), {Sequence(4), "alone"}}};
+  ASSERT_TRUE(UnfinishedLines::Write(disk_, "/spool", lines).ok());
+  SpoolReader reader = Snapshot();
+  ASSERT_EQ(reader.files().size(), 3u);
+  EXPECT_EQ(reader.files()[0].bytes, 6u);
+  EXPECT_EQ(Cat(reader, 5), "one\ntw");
+  EXPECT_EQ(Cat(reader, 6), "whole\n");
+  EXPECT_EQ(Cat(reader, 7), "alone");
+}
+
+TEST_F(SpoolReaderTest, UnfinishedLinesAreDamaged_TheyAreCounted) {
+  Put(5, 1, "one\n");
+  Work();
+  ASSERT_TRUE(ReplaceFile(disk_, "/spool/unfinished", "rubbish").ok());
+  SpoolReader reader = Snapshot();
+  EXPECT_EQ(reader.damaged_bytes(), 7u);
+  EXPECT_EQ(Cat(reader, 5), "one\n");
 }
 
 TEST_F(SpoolReaderTest, SpoolDrainsAfterTheOpen_TheSnapshotStaysReadable) {

@@ -1,4 +1,5 @@
-"""With `logger`, fsync makes an unfinished line durable on the host without appending it."""
+"""With `logger`, an unfinished line becomes durable on the host without being appended: at an
+fsync, and otherwise after about a second."""
 
 import contextlib
 import os
@@ -12,6 +13,7 @@ from harness.here import Here
 from harness.logs import APPEND, append_synced, opened, write_synced
 from harness.offline_host import OfflineHost, logger_host
 from harness.outages import outage
+from harness.processes import kill_mount
 from harness.programs import DONE, programs
 from tools import wait_until
 
@@ -156,3 +158,76 @@ def test_synced_fragment_survives_a_new_daemon_once(
                 host.mount(during_outage=in_outage)
         wait_until(lambda: (here.m / "log").stat().st_size >= len(expected))
     assert log_after_a_crash(here, host) == expected
+
+
+def await_saved(host: OfflineHost, expected: bytes) -> None:
+    wait_until(lambda: host.cluster.cli("spool", "cat", host.spool).stdout == expected.decode(), 10)
+
+
+@pytest.mark.parametrize("flags", [APPEND, os.O_WRONLY | os.O_CREAT], ids=[">>", ">"])
+def test_last_words_survive_a_crash_once(here: Here, host: OfflineHost, flags: int) -> None:
+    with programs() as start:
+        writer = start(host.point / "log", flags)
+        writer.write(b"one\nworking")
+        await_saved(host, b"working")
+        writer.write(b"...")
+        await_saved(host, b"working...")
+        assert (here.m / "log").read_bytes() == b"one\n"
+        host.crash()
+    (listed,) = here.cluster.json("spool", "ls", host.spool)["files"]
+    assert (listed["path"], listed["bytes"]) == (f"{here.name}/log", 10)
+    host.mount()
+    assert log_after_a_crash(here, host) == b"one\nworking..."
+
+
+def test_umount_of_a_dead_mount_counts_the_unfinished_line(host: OfflineHost) -> None:
+    with programs() as start:
+        start(host.point / "log", APPEND).write(b"working")
+        await_saved(host, b"working")
+        kill_mount(host.cluster.json("mount-stats", host.point))
+    assert host.cluster.json("umount", host.point, check=False)["spooled_bytes"] == 7
+
+
+@pytest.mark.parametrize("restarts", [False, True], ids=["same daemon", "new daemon"])
+def test_saved_line_is_not_torn_and_leaves_the_spool(
+    here: Here, host: OfflineHost, restarts: bool
+) -> None:
+    with programs() as start:
+        writer = start(host.point / "log", APPEND)
+        writer.write(b"ha")
+        await_saved(host, b"ha")
+        if restarts:
+            host.kill_daemon()
+        for saved in b"ha.", b"ha..", b"ha...", b"ha....":  # outlasts the hold of a synced line
+            writer.write(b".")
+            await_saved(host, saved)
+        append_synced(host.point / "log", b"other\n")
+        writer.write(b"lf\n")
+        wait_until(lambda: not (host.spool / "unfinished").exists(), 10)
+        assert log_after_a_crash(here, host) == b"other\nha....lf\n"
+
+
+def test_last_words_survive_the_later_lines_of_another_writer(
+    here: Here, host: OfflineHost
+) -> None:
+    with programs() as start:
+        start(host.point / "log", APPEND).write(b"working")
+        await_saved(host, b"working")
+        with here.cluster.servers_paused("chunkserver"):
+            start(host.point / "log", APPEND).write(b"other\n")
+            await_saved(host, b"other\nworking")
+            host.crash()
+    host.mount()
+    assert log_after_a_crash(here, host) == b"other\nworking"
+
+
+def test_busy_writer_does_not_use_the_disk(host: OfflineHost) -> None:
+    with opened(host.point / "log") as log:
+        began = last = time.monotonic()
+        while last - began < 3 * HELD_SECONDS:
+            os.write(log, b"the end\nthe start, ")
+            is_saved = (host.spool / "unfinished").exists()
+            previous, last = last, time.monotonic()
+            if last - previous > 0.4:
+                pytest.skip("the machine has paused the writer")
+            assert not is_saved
