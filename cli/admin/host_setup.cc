@@ -278,13 +278,11 @@ absl::Status ProtectMountPoint(const std::string& mount_point) {
 
 absl::StatusOr<InstalledMount> InstallLoggerMount(const std::string& cluster_uuid,
                                                   const std::string& masters,
-                                                  const std::string& mount_point,
-                                                  bool has_own_directory) {
-  const std::string options = StrCat(kFstabOptions, has_own_directory ? ",local_lock" : "");
+                                                  const std::string& mount_point) {
   APPENDFS_ASSIGN_OR_RETURN(const Fstab fstab, OpenFstab());
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<FstabLine> kept,
                             FindAppendfsLine(fstab, mount_point));
-  if (!kept) APPENDFS_RETURN_IF_ERROR(AddLoggerLine(fstab, masters, mount_point, options));
+  if (!kept) APPENDFS_RETURN_IF_ERROR(AddLoggerLine(fstab, masters, mount_point, kFstabOptions));
   if (IsSystemdRunning()) APPENDFS_RETURN_IF_ERROR(RunProgram({"systemctl", "daemon-reload"}));
   APPENDFS_ASSIGN_OR_RETURN(const bool was_mounted, HasAppendfsMount(mount_point));
   if (!was_mounted && !MountFromFstab(mount_point).ok())
@@ -296,7 +294,7 @@ absl::StatusOr<InstalledMount> InstallLoggerMount(const std::string& cluster_uui
   return InstalledMount{
       StrCat(mount_point, was_mounted ? " was already mounted; " : " is mounted; ",
              kept ? "kept its line in " : "added it to ", kFstab),
-      kept ? MissingOptions(*kept, options) : ""};
+      kept ? MissingOptions(*kept, kFstabOptions) : ""};
 }
 
 }  // namespace appendfs::cli

@@ -32,10 +32,9 @@ struct InstalledMount {
 
 // Adds a line with the option `logger` to /etc/fstab, and mounts it. An existing line or mount is
 // kept, so that a host can enrol again with the same command. Fails if the line or the mount is for
-// another cluster, or lacks `logger`. A host with a directory of its own also gets `local_lock`.
+// another cluster, or lacks `logger`.
 absl::StatusOr<InstalledMount> InstallLoggerMount(const std::string& cluster_uuid,
                                                   const std::string& masters,
-                                                  const std::string& mount_point,
-                                                  bool has_own_directory);
+                                                  const std::string& mount_point);
 
 }  // namespace appendfs::cli

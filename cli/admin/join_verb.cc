@@ -186,31 +186,15 @@ absl::Status StartServerAndPrint(const Context& context, const JoinArguments& ar
   return absl::OkStatus();
 }
 
-// Returns true if the host has joined with a per-host token.
-absl::StatusOr<bool> HasOwnDirectory(const Context& context, const Joined& joined) {
-  if (joined.stored.identity->subject().role != v1::ROLE_GUEST) return false;
-  APPENDFS_ASSIGN_OR_RETURN(ClientOptions options, context.Options());
-  options.master = joined.masters;
-  options.identity = joined.file;
-  options.connect_timeout = options.timeout;
-  const absl::StatusOr<std::unique_ptr<Client>> client = Client::Connect(std::move(options));
-  if (client.ok()) return !(*client)->root_path().empty();
-  return MakeError(ReasonOf(client.status()),
-                   StrCat("the host has joined, but cannot mount yet (", client.status().message(),
-                          "): repeat the command"));
-}
-
 // A missing protection is no error, because an unprivileged container cannot set the flag.
 absl::StatusOr<std::string> ProtectAndMount(const Context& context, const Joined& joined) {
   if (const absl::Status status = ProtectMountPoint(joined.mount_point); !status.ok())
     context.Warn(StrCat("while ", joined.mount_point,
                         " is not mounted, root can write logs to the local disk there (",
                         status.message(), "): see MOUNT POINT in mount.appendfs(8)"));
-  APPENDFS_ASSIGN_OR_RETURN(const bool has_own_directory, HasOwnDirectory(context, joined));
-  APPENDFS_ASSIGN_OR_RETURN(
-      const InstalledMount installed,
-      InstallLoggerMount(joined.stored.identity->subject().cluster_uuid, joined.masters,
-                         joined.mount_point, has_own_directory));
+  APPENDFS_ASSIGN_OR_RETURN(const InstalledMount installed,
+                            InstallLoggerMount(joined.stored.identity->subject().cluster_uuid,
+                                               joined.masters, joined.mount_point));
   if (!installed.missing_options.empty())
     context.Warn(StrCat("the line for ", joined.mount_point, " in /etc/fstab lacks options that a ",
                         "host which logs needs: add ", installed.missing_options));

@@ -20,6 +20,16 @@ constexpr Duration kRetryDelay = std::chrono::milliseconds(50);
 // How long the caller of an unlock waits for the file's appends. A healthy cluster is faster.
 constexpr Duration kMaxDeliveryWait = std::chrono::milliseconds(300);
 
+// A host's directory has one set of locks, which is its mount's. Only a mount that has begun with
+// the master's locks goes on with them (MountState::MakeLocalLocks).
+absl::Status CheckMasterKeepsLocks(const Session& session, uint64_t earlier_calls) {
+  if (earlier_calls != 0 || session.root_path().empty()) return absl::OkStatus();
+  return MakeError(v1::NOT_SUPPORTED,
+                   StrCat("the locks of ", session.root_path(),
+                          " are kept by this host's mount: open the file there, and use flock(2) "
+                          "or fcntl(2)"));
+}
+
 }  // namespace
 
 MasterLocks::MasterLocks(std::unique_ptr<LockClient> master, Session& session, const Clock& clock,
@@ -93,6 +103,8 @@ MasterLocks::CallPtr MasterLocks::NewCall(const FileLock& lock, v1::SetLockReque
 }
 
 void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser> user, Done done) {
+  if (absl::Status kept = CheckMasterKeepsLocks(session_, last_number_); !kept.ok())
+    return std::move(done)(std::move(kept));
   // The master releases a shared flock before it grants the exclusive one (LockTable).
   if (lock.whole_file && lock.mode == LockMode::kExclusive && HasAny(lock) && !Has(lock))
     Forget(lock);
@@ -123,6 +135,8 @@ void MasterLocks::Lock(const FileLock& lock, bool wait, std::shared_ptr<LockUser
 }
 
 void MasterLocks::Unlock(const FileLock& lock, Done done) {
+  if (absl::Status kept = CheckMasterKeepsLocks(session_, last_number_); !kept.ok())
+    return std::move(done)(std::move(kept));
   const CallPtr call = NewCall(lock, v1::SetLockRequest::UNLOCK, std::move(done));
   AssignNumber(*call);
   if (journal_ != nullptr) journal_->BeginUnlock(call->number, lock);
@@ -449,6 +463,7 @@ void MasterLocks::Forget(const FileLock& lock) {
 }
 
 absl::StatusOr<std::optional<MasterLocks::Holder>> MasterLocks::Test(const FileLock& lock) {
+  APPENDFS_RETURN_IF_ERROR(CheckMasterKeepsLocks(session_, last_number_));
   const Duration deadline = clock_.Monotonic() + timeout_;
   while (true) {
     const ClientId client = session_.id();

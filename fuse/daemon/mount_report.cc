@@ -161,7 +161,9 @@ v1::GetMountStatsResponse ReportOf(MountState& state) {
   report.set_source(state.options.source);
   report.set_mountpoint(state.options.mountpoint);
   report.set_identity(state.options.identity);
-  report.set_options(DescribeOptions(state.options));
+  MountOptions in_effect = state.options;
+  in_effect.local_lock = state.local_locks != nullptr;
+  report.set_options(DescribeOptions(in_effect));
   report.set_unserved_watcher_pid(*state.unserved_watcher);
   for (const std::string& text : state.event_problems.List()) report.add_event_problems(text);
   report.set_pid(state.journal == nullptr ? getpid() : getppid());

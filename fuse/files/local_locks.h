@@ -17,9 +17,9 @@
 
 namespace appendfs::fuse {
 
-// The locks of a mount with the option `local_lock`. They exclude only the programs of this mount,
-// and need no request. The inode of a lock is a log id, or the provisional number of a file that
-// was created during an outage. Owned by MountState. Thread-safe.
+// The locks of a host's own directory, or of a mount with the option `local_lock`. They exclude
+// only the programs of this mount, and need no request. The inode of a lock is a log id, or the
+// provisional number of a file that was created during an outage. Owned by MountState. Thread-safe.
 class LocalLocks final : public FileLocks {
  public:
   // `log_of` returns the log id for a provisional number, or a provisional number while there is

@@ -7,6 +7,7 @@
 
 #include "client/offline/deferred_file.h"
 #include "common/interruption.h"
+#include "common/rate_limited_log.h"
 #include "fuse/ops/deferred_reply.h"
 #include "fuse/ops/operations.h"
 #include "fuse/ops/outage_guard.h"
@@ -36,8 +37,16 @@ FileLock RecordLock(const FileHandle& handle, const fuse_file_info& info,
           .pid = requested.l_pid};
 }
 
+// The errno alone does not tell why a file has no locks here.
+int ErrnoOfFailure(const absl::Status& status) {
+  if (HasReason(status, v1::NOT_SUPPORTED)) {
+    APPENDFS_LOG_EVERY(WARNING, 60) << "a lock is refused: " << status.message();
+  }
+  return ToErrno(status);
+}
+
 int ErrnoOf(const absl::StatusOr<LockOutcome>& outcome) {
-  if (!outcome.ok()) return ToErrno(outcome.status());
+  if (!outcome.ok()) return ErrnoOfFailure(outcome.status());
   switch (*outcome) {
     case LockOutcome::kGranted: return 0;
     case LockOutcome::kCollides: return EAGAIN;
@@ -61,7 +70,10 @@ void GetLock(fuse_req_t request, fuse_ino_t, fuse_file_info* info, struct flock*
   const std::shared_ptr<FileHandle> handle = FileOf(request, info);
   if (!OpenIfDeferred(request, *handle)) return;
   const auto holder = StateOf(request).locks().Test(RecordLock(*handle, *info, *requested));
-  if (!holder.ok()) return ReplyStatus(request, holder.status());
+  if (!holder.ok()) {
+    fuse_reply_err(request, ErrnoOfFailure(holder.status()));
+    return;
+  }
   struct flock answer = *requested;
   answer.l_whence = SEEK_SET;
   if (!*holder) {

@@ -85,6 +85,14 @@ std::optional<FileStatus> RootStatus::Fallback(Duration now) {
   return status;
 }
 
+std::unique_ptr<LocalLocks> MountState::MakeLocalLocks() const {
+  // Programs may still hold locks that an earlier daemon has got from the master.
+  const bool has_used_master = journal != nullptr && journal->locks.last_call() != 0;
+  if (!options.local_lock && (client.root_path().empty() || has_used_master)) return nullptr;
+  return std::make_unique<LocalLocks>([this](InodeId number) { return offline->LogOf(number); },
+                                      journal == nullptr ? nullptr : &journal->locks);
+}
+
 bool MountState::IsBlocked(pid_t thread) const {
   const Duration begun_before = calls->Now() - std::chrono::seconds(1);
   return std::ranges::any_of(calls->InFlight(), [&](const std::shared_ptr<Call>& call) {

@@ -130,12 +130,8 @@ struct MountState {
   const Duration begun = clock.Monotonic();
   // True once the unmount has begun: the mount accepts no new requests and flushes its queues.
   std::atomic<bool> unmounting = false;
-  // Null without the option `local_lock`. It outlives the calls that wait in it.
-  const std::unique_ptr<LocalLocks> local_locks =
-      options.local_lock
-          ? std::make_unique<LocalLocks>([this](InodeId number) { return offline->LogOf(number); },
-                                         journal == nullptr ? nullptr : &journal->locks)
-          : nullptr;
+  // Null if the master keeps this mount's locks. It outlives the calls that wait in it.
+  const std::unique_ptr<LocalLocks> local_locks = MakeLocalLocks();
   const std::shared_ptr<CallTracker> calls = std::make_shared<CallTracker>();
   InterruptMonitor interrupts;
   InodeMap inodes;
@@ -281,6 +277,7 @@ struct MountState {
   bool FlushAll(std::chrono::milliseconds timeout);
 
  private:
+  std::unique_ptr<LocalLocks> MakeLocalLocks() const;
   // Adds the handles that were opened during an outage to the logs that their paths have led to.
   void AddResolvedHandles();
 

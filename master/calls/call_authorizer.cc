@@ -294,4 +294,17 @@ absl::Status CallAuthorizer::CheckLock(const Caller& caller, const v1::FileLockS
       .CheckLock(lock, is_taken);
 }
 
+absl::Status CallAuthorizer::CheckMasterKeepsLocks(const Caller& caller, InodeId log) const {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId host, HostDirectoryOfLog(*context_.log.Snapshot(), log));
+  if (!host) return absl::OkStatus();
+  if (caller.is_guest) {
+    APPENDFS_ASSIGN_OR_RETURN(const Guest guest, FindGuest(caller.identity));
+    if (InodeId(guest.guest_export.directory()) == host) return absl::OkStatus();
+  }
+  return MakeError(v1::NOT_SUPPORTED,
+                   StrCat("inode=", log,
+                          " is in a host's directory, whose locks only that host's mount keeps: "
+                          "take the lock on that host, or lock a file outside its directory"));
+}
+
 }  // namespace appendfs

@@ -40,6 +40,9 @@ class CallAuthorizer {
   // released.
   absl::Status CheckClient(const Caller& caller, ClientId client) const;
   absl::Status CheckLock(const Caller& caller, const v1::FileLockSpec& lock, bool is_taken) const;
+  // Returns NOT_SUPPORTED for a file in a host's directory, whose locks that host's mount keeps.
+  // The host itself may ask, because its mount may be of release 0.6.0.
+  absl::Status CheckMasterKeepsLocks(const Caller& caller, InodeId log) const;
 
  private:
   absl::StatusOr<Authorization> Limit(const Caller& caller, v1::MasterCall& call) const;

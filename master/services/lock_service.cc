@@ -26,7 +26,9 @@ class LockService final : public v1::FileLocks::CallbackService {
   Reactor* Set(Context* context, const v1::SetLockRequest* request,
                v1::SetLockResponse* response) override {
     const bool is_taken = request->action() != v1::SetLockRequest::UNLOCK;
-    if (absl::Status allowed = Check(*context, *request, is_taken); !allowed.ok())
+    absl::Status allowed = Check(*context, *request, is_taken);
+    if (allowed.ok() && is_taken) allowed = CheckMasterKeepsLocks(*context, request->lock());
+    if (!allowed.ok())
       return Answer(context, response,
                     CheckLeaderLease<v1::SetLockResponse>(context_, std::move(allowed)));
     auto* reactor = new CancellableReactor<v1::SetLockResponse>(response);
@@ -50,7 +52,10 @@ class LockService final : public v1::FileLocks::CallbackService {
   }
   Reactor* Test(Context* context, const v1::TestLockRequest* request,
                 v1::TestLockResponse* response) override {
-    return AnswerTo(context, *request, response, [&] { return locks_.Test(*request); });
+    return AnswerTo(context, *request, response, [&]() -> absl::StatusOr<v1::TestLockResponse> {
+      APPENDFS_RETURN_IF_ERROR(CheckMasterKeepsLocks(*context, request->lock()));
+      return locks_.Test(*request);
+    });
   }
   Reactor* Reclaim(Context* context, const v1::ReclaimLocksRequest* request,
                    v1::ReclaimLocksResponse* response) override {
@@ -83,6 +88,9 @@ class LockService final : public v1::FileLocks::CallbackService {
       APPENDFS_RETURN_IF_ERROR(CheckExpectedCluster(
           std::string_view(cluster->second.data(), cluster->second.size()), context_.cluster_uuid));
     return gate_.CheckClient(caller, ClientId(client));
+  }
+  absl::Status CheckMasterKeepsLocks(const Context& context, const v1::FileLockSpec& lock) const {
+    return gate_.CheckMasterKeepsLocks(CallerOf(context), InodeId(lock.inode()));
   }
   template <class Request>
   absl::Status Check(const Context& context, const Request& request, bool is_taken) const {

@@ -7,6 +7,7 @@
 #include "master/state/directory_policy.h"
 #include "master/state/paths.h"
 #include "master/state/reads.h"
+#include "master/state/rotation_rules.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -38,6 +39,16 @@ absl::StatusOr<bool> BelongsToRetiredHost(const KeyValueReader& tables, InodeId 
     directory = InodeId(record.attributes().parent());
   }
   return false;
+}
+
+absl::StatusOr<InodeId> HostDirectoryOfLog(const KeyValueReader& tables, InodeId log) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId current, CurrentFileOf(tables, log));
+  const absl::StatusOr<std::vector<v1::QuotaRecord>> policies = PoliciesFor(tables, current);
+  if (HasReason(policies.status(), v1::NO_ENTRY)) return InodeId();
+  APPENDFS_RETURN_IF_ERROR(policies.status());
+  for (const v1::QuotaRecord& policy : *policies)
+    if (policy.host_directory() && policy.exported()) return InodeId(policy.directory());
+  return InodeId();
 }
 
 absl::StatusOr<bool> IsNameWithheld(const KeyValueReader& tables, const v1::InvitationRecord& token,

@@ -19,6 +19,9 @@ absl::StatusOr<InodeId> ParentOfHostDirectory(const KeyValueReader& tables, Inod
 // Returns true if `directory` is, or is below, the directory of a retired host.
 absl::StatusOr<bool> BelongsToRetiredHost(const KeyValueReader& tables, InodeId directory);
 
+// Returns the directory of the host that keeps the locks of a log, and no id if the master does.
+absl::StatusOr<InodeId> HostDirectoryOfLog(const KeyValueReader& tables, InodeId log);
+
 // Returns true if `name` would give a host of `token` the directory of an earlier host, which may
 // hold private logs. A token passes such a directory on only if it has that name, or if it retires
 // its hosts and the earlier host has retired by itself.

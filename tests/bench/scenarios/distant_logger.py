@@ -53,10 +53,9 @@ def logs_of_an_outage(hosts: Hosts, target: Target) -> Iterator[Result]:
                         lambda: target.read("job650.log") == logs["job650.log"])
 
 
-def measure(round_trip_ms: float, has_local_locks: bool) -> list[Result]:
+def measure(round_trip_ms: float) -> list[Result]:
     with contextlib.closing(Hosts(
         3, 1, CHUNK_BYTES, network=DistantNetwork, masters=3, closed=True, spool=True, fleet=True,
-        local_lock=has_local_locks,
     )) as hosts:
         (point,) = hosts.mount_points
 
@@ -74,10 +73,9 @@ def measure(round_trip_ms: float, has_local_locks: bool) -> list[Result]:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="./dev bench distant-logger", description=__doc__)
     parser.add_argument("--rtt", type=float, default=20, metavar="MS", help="default: 20")
-    parser.add_argument("--shared-locks", action="store_true", help="mount without local_lock")
-    round_trip_ms, is_local = parser.parse_args().rtt, not parser.parse_args().shared_locks
+    round_trip_ms = parser.parse_args().rtt
     print(f"{'lines per second':22} {'0 ms':>8} {round_trip_ms:5g} ms {'ratio':>6}")
-    for near, far in zip(measure(0, is_local), measure(round_trip_ms, is_local)):
+    for near, far in zip(measure(0), measure(round_trip_ms)):
         print(f"{near.phase:22} {near.ops_per_second:8.0f} {far.ops_per_second:8.0f} "
               f"{far.ops_per_second / near.ops_per_second:6.2f} {near.remark or far.remark}")
 

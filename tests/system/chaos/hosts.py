@@ -66,7 +66,7 @@ class Hosts(Questions):
     def __init__(
         self, chunkservers, mounts, chunk_bytes, programs=None, variables=None, prepare=None,
         network=Network, masters=1, closed=False, spool=False, keeper=True, racks=0,
-        has_guest=True, mount_options=(), on_network=None, fleet=False, local_lock=True,
+        has_guest=True, mount_options=(), on_network=None, fleet=False,
     ):
         remove_leftovers()
         self.dir = make_directory(f"{DIRECTORY}-{os.getpid()}-")
@@ -81,8 +81,7 @@ class Hosts(Questions):
         self.guest = self.mounts[-1] if closed and has_guest and len(self.mounts) > 1 else None
         self.spool = spool
         self.keeper = keeper
-        of_fleet = ["logger", "local_lock"] if local_lock else ["logger"]
-        self._mount_options = [*of_fleet, *mount_options] if fleet else mount_options
+        self._mount_options = ["logger", *mount_options] if fleet else mount_options
         self._top = TOP if fleet else GUESTS_DIRECTORY if self.guest else ""
         self.network = network([*self.masters, *self.servers, *self.mounts])
         self.hosts = {}
