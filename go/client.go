@@ -86,7 +86,7 @@ func (c *Client) WriteFile(ctx context.Context, name string, data []byte, perm f
 	if err != nil {
 		return err
 	}
-	if _, err := file.write(ctx, data); err != nil {
+	if _, err := file.queue(ctx, data); err != nil {
 		file.close(ctx)
 		return err
 	}

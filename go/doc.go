@@ -21,7 +21,16 @@
 //
 // Client and File are safe for concurrent use by multiple goroutines.
 //
-// A File is a suitable writer for log and log/slog; see the examples.
+// A File is a suitable writer for log and log/slog; see the examples. Each Write waits until its
+// data is durable, which takes a round trip and a disk sync. For speed, add a buffer, as for an
+// os.File:
+//
+//	buffered := bufio.NewWriterSize(file, 1<<20)
+//	fmt.Fprintln(buffered, "GET / 200")
+//	err = buffered.Flush()
+//
+// A full buffer is written even in the middle of a line. If other writers share the log, flush
+// before a line that does not fit, or use [File.QueueWriter], which keeps each Write whole.
 //
 // The package needs cgo and the C library, from libappendfs-dev or the client tarball. The manual
 // page appendfs(3) lists the options. The module path names no real host, so map it to the URL of

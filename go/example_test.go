@@ -4,6 +4,7 @@
 package appendfs
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -39,7 +40,7 @@ func Example() {
 	// true '/example.log': no such file or directory
 }
 
-// A log.Logger can write to a File. Lines are queued and sent in batches.
+// A log.Logger can write to a File. A buffer saves it the wait for each line.
 func ExampleClient_OpenFile() {
 	ctx := context.Background()
 	client, err := New(ctx, "")
@@ -51,11 +52,15 @@ func ExampleClient_OpenFile() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	logger := log.New(file, "", 0)
+	buffered := bufio.NewWriterSize(file, 1<<20)
+	logger := log.New(buffered, "", 0)
 	for request := 1; request <= 1000; request++ {
 		logger.Println("request", request)
 	}
-	if err := file.Close(); err != nil { // nil means that all lines are durable
+	if err := buffered.Flush(); err != nil { // nil means that all lines are durable
+		log.Fatal(err)
+	}
+	if err := file.Close(); err != nil {
 		log.Fatal(err)
 	}
 

@@ -87,33 +87,60 @@ func (f *File) AppendAt(ctx context.Context, record []byte, offset int64) error 
 	})
 }
 
-// Write queues p as one record, or as several if it exceeds the maximum record size. Sync and Close
-// report failures. Write blocks only while more is queued than the option queue allows.
-func (f *File) Write(p []byte) (int, error) { return f.write(context.Background(), p) }
+// Write appends p as one record, or as several if it exceeds the maximum record size, and waits
+// until it is durable on two servers. The data therefore survives log.Fatal and os.Exit. After
+// ErrInDoubt or ErrSpooled, one more record than the count includes may still reach the file.
+func (f *File) Write(p []byte) (int, error) {
+	return f.writeRecords(context.Background(), p, func(record []byte) (bool, error) {
+		result, errno := C.appendfs_append(
+			f.handle, unsafe.Pointer(&some(record)[0]), C.size_t(len(record)), nil)
+		return result == 0, errno
+	})
+}
 
-func (f *File) write(ctx context.Context, p []byte) (int, error) {
-	queued := 0
+// QueueWriter returns a writer that only queues its records, and so is many times faster than the
+// File. It blocks only while more is queued than the option queue allows. The records stay queued
+// through an outage of any length, but are lost if the program exits before Sync or Close, as it
+// does in log.Fatal. Those two report failures.
+func (f *File) QueueWriter() io.Writer { return queueWriter{f} }
+
+type queueWriter struct{ file *File }
+
+func (w queueWriter) Write(p []byte) (int, error) { return w.file.queue(context.Background(), p) }
+
+func (f *File) queue(ctx context.Context, p []byte) (int, error) {
+	return f.writeRecords(ctx, p, func(record []byte) (bool, error) {
+		result, errno := C.appendfs_append_async(
+			f.handle, unsafe.Pointer(&some(record)[0]), C.size_t(len(record)), nil, nil)
+		return result == 0, errno
+	})
+}
+
+// writeRecords splits p into records, and passes each to the library call write.
+func (f *File) writeRecords(
+	ctx context.Context, p []byte, write func(record []byte) (bool, error),
+) (int, error) {
+	written := 0
 	err := f.on(ctx, func() (bool, error) {
 		limit := int(C.appendfs_record_limit(f.handle))
-		for queued < len(p) {
-			record := p[queued:]
+		for written < len(p) {
+			record := p[written:]
 			if len(record) > limit {
 				record = record[:limit]
 			}
-			result, errno := C.appendfs_append_async(
-				f.handle, unsafe.Pointer(&some(record)[0]), C.size_t(len(record)), nil, nil)
-			if result != 0 {
+			if ok, errno := write(record); !ok {
 				return false, errno
 			}
-			queued += len(record)
+			written += len(record)
 		}
 		return true, nil
 	})
-	return queued, err
+	return written, err
 }
 
-// Sync waits until all written data is durable. It returns the first failure since the last Sync,
-// even one that Append has already returned.
+// Sync waits until all queued data is durable. It returns the first failure since the last Sync,
+// even one that Write or Append has already returned. After the timeout its error matches
+// ErrInDoubt or ErrSpooled, and the data stays queued.
 func (f *File) Sync() error { return f.sync(context.Background()) }
 
 func (f *File) sync(ctx context.Context) error {

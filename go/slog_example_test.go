@@ -29,7 +29,7 @@ func Example_slog() {
 	logger.Info("request", "status", 200)
 	logger.Error("upstream\nfailed", "status", 502)
 
-	// A Logger ignores write errors, and Write only queues. Check Sync or Close before exiting.
+	// A Logger ignores write errors. Sync and Close return the first of them.
 	if err := file.Close(); err != nil {
 		log.Fatal(err)
 	}

@@ -44,6 +44,8 @@ func main() {
 		resumeFromCursor(ctx, client, name+"-host")
 		conditional(ctx, client, name+"-wal")
 		giveUp(ctx, client, name)
+	case "fatal":
+		fatal(ctx, client, name)
 	case "stalled":
 		stalled(ctx, client, name)
 	case "spooled":
@@ -66,6 +68,15 @@ func wholeFiles(ctx context.Context, client *appendfs.Client, name string) {
 	_, err = client.Open(ctx, name+".old")
 	var errno syscall.Errno
 	mustBe(errors.Is(err, fs.ErrNotExist) && errors.As(err, &errno) && errno == syscall.ENOENT, err)
+}
+
+// fatal exits right after its last write, without Sync or Close.
+func fatal(ctx context.Context, client *appendfs.Client, name string) {
+	file, err := client.OpenFile(ctx, name, os.O_WRONLY|os.O_CREATE, 0o644)
+	must(err)
+	logger := log.New(file, "", 0)
+	logger.Print(string(make([]byte, 2<<20))) // more than one record
+	logger.Fatal("last words")
 }
 
 func conditional(ctx context.Context, client *appendfs.Client, name string) {
@@ -119,7 +130,7 @@ func appendAndFollow(ctx context.Context, client *appendfs.Client, name string) 
 	file, err := client.OpenFile(ctx, name, os.O_RDWR|os.O_CREATE, 0o644)
 	must(err)
 	for number := 0; number < 10000; number++ {
-		_, err = fmt.Fprintf(file, "line %d\n", number)
+		_, err = fmt.Fprintf(file.QueueWriter(), "line %d\n", number)
 		must(err)
 	}
 	must(file.Sync())
@@ -259,7 +270,7 @@ func spooled(ctx context.Context, name, spool string) {
 	fmt.Println("stop the chunkservers")
 	fmt.Scanln()
 
-	_, err = file.Write([]byte("spooled\n"))
+	_, err = file.QueueWriter().Write([]byte("spooled\n"))
 	must(err)
 	err = file.Sync()
 	mustBe(errors.Is(err, appendfs.ErrSpooled) && !errors.Is(err, appendfs.ErrInDoubt), err)

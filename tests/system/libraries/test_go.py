@@ -36,6 +36,12 @@ def test_program_appends_follows_and_gives_up(here: Here, module: Module) -> Non
     assert (here.m / "log").read_text().endswith("last\nfrom a mount\nenough\n")
 
 
+def test_log_fatal_keeps_its_message(here: Here, module: Module) -> None:
+    with module.program("fatal", here.name) as program:
+        assert program.wait(60) == 1
+    assert (here.m / "log").read_bytes() == bytes(2 << 20) + b"\nlast words\n"
+
+
 def test_calls_end_with_their_context_while_the_servers_hang(here: Here, module: Module) -> None:
     with module.program("stalled", here.name) as program:
         assert program.stdout is not None and program.stdin is not None
