@@ -62,6 +62,14 @@ absl::Status InDoubtError(std::string_view what, const absl::Status& last) {
   return MakeError(v1::IN_DOUBT, message);
 }
 
+absl::Status StillQueuedError(const absl::Status& last) {
+  std::string message =
+      "the append was not answered in time; it stays queued until the client is closed, so do not "
+      "repeat it";
+  if (!last.ok()) message += StrCat(" (last: ", last.message(), ")");
+  return MakeError(v1::IN_DOUBT, message);
+}
+
 absl::Status NotSentError(const absl::Status& last) {
   std::string message = "the append could not be sent in time";
   if (!last.ok()) message += StrCat(": ", last.message());

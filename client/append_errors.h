@@ -38,5 +38,8 @@ std::optional<v1::ClientMemory> AcceptedBeforeRefusal(const absl::Status& refusa
 absl::Status InDoubtError(std::string_view what, const absl::Status& last);
 // Returns the TIMED_OUT error for an append that is certainly not in the file.
 absl::Status NotSentError(const absl::Status& last);
+// Returns the error of a call that has timed out while its records stay queued. It is IN_DOUBT,
+// because callers take any other reason to mean that a record will never be in the file.
+absl::Status StillQueuedError(const absl::Status& last);
 
 }  // namespace appendfs

@@ -191,9 +191,11 @@ class File {
   // once, and is never interleaved with another. Records of this client keep their order.
   //
   // Blocks only while the client's queue is full; if that lasts until the timeout, the record fails
-  // with TIMED_OUT. Small records are batched and sent every few milliseconds, so a caller that
-  // waits for a record should call FlushAsync after queueing it. IN_DOUBT is the only failure after
-  // which the record may be in the file (at most once).
+  // with TIMED_OUT, possibly before earlier records complete. A queued record has no deadline: it
+  // stays queued until it is stored or refused, or the client is closed. Small records are batched
+  // and sent every few milliseconds, so a caller that waits for a record should call FlushAsync
+  // after queueing it. IN_DOUBT is the only failure after which the record may be in the file (at
+  // most once).
   //
   // If the calling thread's Interruption fires, even after this call has returned, the record
   // completes immediately, possibly before earlier records. In an UnattendedScope an interruption
@@ -203,14 +205,16 @@ class File {
   // record fails with EOF_MISMATCH.
   virtual void AppendAtAsync(FileOffset expected, std::string_view record, Appended done) = 0;
   // Runs `done` when all records queued so far have completed, or immediately on the calling thread
-  // if nothing is queued. Failures are reported only to the records' own callbacks.
+  // if nothing is queued. Failures are reported only to the records' own callbacks. Without a
+  // spool, it waits through an outage of any length.
   virtual void FlushAsync(absl::AnyInvocable<void() &&> done) = 0;
-  // Like FlushAsync, for a client with a spool (ClientOptions::spool_directory). There, a record
-  // that is not on two servers by its timeout completes with SPOOLED: the spool will deliver it,
-  // the caller must not write it again, and there is no further callback for it.
+  // Like FlushAsync, with a timeout. `done` receives OK if every record queued so far is on two
+  // servers or has failed. If some are still pending one timeout after this call, it receives
+  // IN_DOUBT, or SPOOLED with a spool (ClientOptions::spool_directory). Those records are appended
+  // later, so the caller must not write them again.
   //
-  // `done` receives OK if every record queued so far is on two servers or has failed with another
-  // error. It receives SPOOLED if some are still only in the spool one timeout after this call.
+  // With a spool, the record's own callback also receives SPOOLED after the timeout, and is not
+  // called again.
   using Synced = absl::AnyInvocable<void(absl::Status) &&>;
   virtual void SyncAsync(Synced done) {
     FlushAsync([done = std::move(done)]() mutable { std::move(done)(absl::OkStatus()); });
@@ -221,10 +225,12 @@ class File {
   virtual void SyncToSpoolAsync(Synced done) { SyncAsync(std::move(done)); }
   // Returns the bytes of this file that are in the spool and not known to be on two servers.
   virtual uint64_t spooled_bytes() const { return 0; }
-  // Appends one record and waits until it completes. Returns its file offset.
+  // Appends one record and waits until it completes. Returns its file offset. After the timeout,
+  // the record is withdrawn (TIMED_OUT), or stays queued if that is too late (IN_DOUBT).
   virtual absl::StatusOr<FileOffset> Append(std::string_view record) = 0;
-  // Waits for all queued records. Returns the first failure of any record since the last Flush. If
-  // several writers share this File, each should take its own failures from its callbacks instead.
+  // Waits for all queued records, as SyncAsync does. Returns the first failure of any record since
+  // the last Flush. If several writers share this File, each should take its own failures from its
+  // callbacks instead.
   virtual absl::Status Flush() = 0;
   virtual uint64_t max_record_bytes() const = 0;
   virtual uint64_t queued_bytes() const = 0;
@@ -331,7 +337,8 @@ class Client {
   // and how to start one), WRONG_CLUSTER, VERSION_MISMATCH, ACCESS_DENIED (the cluster is closed
   // and the client has no identity).
   static absl::StatusOr<std::unique_ptr<Client>> Connect(ClientOptions options);
-  // Closes the session without flushing. All File objects must be released first.
+  // Closes the session without flushing: queued records fail with SHUTTING_DOWN or IN_DOUBT, and
+  // are logged. All File objects must be released first.
   virtual ~Client() = default;
 
   virtual ClientId id() const = 0;

@@ -20,11 +20,17 @@ struct WriteContext {
   // lines are queued despite any warning, and must not get past a quota.
   bool relies_on_room = false;
   bool is_unlocked = false;  // the writer holds no lock through its descriptor
+  // The writer's call returns only with the record's outcome. After the client's timeout, the
+  // record therefore completes early, as after an interruption.
+  bool is_awaited = false;
 
   // Returns the context that File::AppendAsync documents for the calling thread.
   static WriteContext OfLibraryCall() {
     Interruption* const attended = Interruption::OfWorkHandedOn();
     return {.is_acknowledged = attended != Interruption::OfThisThread(), .interruption = attended};
+  }
+  static WriteContext OfSynchronousCall() {
+    return {.interruption = Interruption::OfThisThread(), .is_awaited = true};
   }
 };
 

@@ -10,7 +10,7 @@ namespace appendfs::cli {
 // Removes a partial copy if the process receives SIGINT, SIGTERM or SIGHUP before the copy is
 // complete. After the cleanup the process dies from that signal as usual; a second signal kills it
 // immediately. Once a signal has arrived, the constructor and destructor block forever, so that no
-// new copy starts and no spurious failure is reported.
+// new copy starts and no spurious failure is reported. `appendfs append` drains its queue instead.
 //
 // Signal handlers are process-wide, so all instances share global state. Thread-safe.
 class SignalCleanup {

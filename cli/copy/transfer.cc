@@ -83,6 +83,7 @@ absl::StatusOr<uint64_t> Upload(File& file, const LocalSource& source, Progress&
   while (!upload_error->any()) {
     APPENDFS_ASSIGN_OR_RETURN(std::string data, ReadSome(source.fd(), block_bytes, source.name()));
     if (data.empty()) break;
+    APPENDFS_RETURN_IF_ERROR(file.AwaitRoom(data.size()));
     auto done = [upload_error](const absl::StatusOr<FileOffset>& at) {
       upload_error->Add(at.status());
     };
@@ -93,9 +94,8 @@ absl::StatusOr<uint64_t> Upload(File& file, const LocalSource& source, Progress&
     bytes += data.size();
     progress.Advance(data.size());
   }
-  const absl::Status flushed = file.Flush();
+  upload_error->Add(file.Flush());
   APPENDFS_RETURN_IF_ERROR(upload_error->Take());
-  APPENDFS_RETURN_IF_ERROR(flushed);
   return bytes;
 }
 

@@ -110,7 +110,9 @@ absl::Status AppendTarget::BeforeAppends() {
   if (!had_warned && !removed_.ok() && options_.warn)
     options_.warn(StrCat(PrintableName(path_), ": ", FromAbsl(removed_.message())));
   if (!finding.is_replaced) return absl::OkStatus();
-  APPENDFS_RETURN_IF_ERROR(file_->Flush());
+  const absl::Status flushed = file_->Flush();
+  if (file_->queued_bytes() > 0) return absl::OkStatus();  // an outage; the next check tries again
+  APPENDFS_RETURN_IF_ERROR(flushed);
   absl::StatusOr<std::shared_ptr<File>> next = OpenForAppend(client_, path_, !options_.no_create);
   if (next.ok()) file_ = *next;
   // The producer would die of SIGPIPE, so keep the old file until the path can be opened.

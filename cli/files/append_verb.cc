@@ -1,12 +1,15 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <atomic>
 #include <deque>
 #include <iostream>
+#include <optional>
 #include <thread>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
+#include "cli/copy/signal_cleanup.h"
 #include "cli/files/append_target.h"
 #include "cli/files/verbs.h"
 #include "cli/support/access.h"
@@ -14,6 +17,7 @@
 #include "cli/support/json.h"
 #include "cli/support/local_io.h"
 #include "cli/support/paths.h"
+#include "client/append_errors.h"
 #include "client/meta/path.h"
 #include "common/str_cat.h"
 
@@ -21,6 +25,7 @@ namespace appendfs::cli {
 namespace {
 
 constexpr size_t kInputBytes = 256 << 10;
+constexpr Duration kDrainPollInterval = std::chrono::milliseconds(5);
 
 // Collects the results of appends. They arrive on the library's threads, which must not block on a
 // slow terminal, so a separate thread prints them.
@@ -45,9 +50,9 @@ class Receipts {
     if (verbose_) pending_.push_back({record, bytes, *offset});
   }
 
-  bool failed() {
+  absl::Status failure() {
     absl::MutexLock lock(&mutex_);
-    return !failure_.ok();
+    return failure_;
   }
 
   // Waits until everything is printed. Call it after the last result has arrived.
@@ -59,7 +64,7 @@ class Receipts {
     if (printer_.joinable()) printer_.join();
   }
 
-  absl::Status Summary(const std::string& path) {
+  void PrintSummary(const std::string& path) {
     absl::MutexLock lock(&mutex_);
     if (output_.json) {
       Json json;
@@ -72,7 +77,6 @@ class Receipts {
       }
       output_.out << ToText(json) << std::endl;
     }
-    return failure_;
   }
 
  private:
@@ -134,7 +138,7 @@ class Splitter {
       record_.append(part.substr(0, length));
       bytes.remove_prefix(length);
       if (end == part.npos) continue;
-      Send();
+      APPENDFS_RETURN_IF_ERROR(Send());
       is_splitting_ = false;
     }
     return absl::OkStatus();
@@ -142,9 +146,7 @@ class Splitter {
   // Returns the error for the first line that was split, or OK.
   const absl::Status& split() const { return split_; }
   // Sends the remaining input, which does not end in a newline.
-  void End() {
-    if (!record_.empty()) Send();
-  }
+  absl::Status End() { return record_.empty() ? absl::OkStatus() : Send(); }
 
  private:
   // Sends a full record that is only part of its line. Its last byte makes room for a newline, so
@@ -160,12 +162,14 @@ class Splitter {
     if (!std::exchange(is_splitting_, true) && options_.warn)
       options_.warn(std::string(error.message()));
     const char last = std::exchange(record_.back(), '\n');
-    Send();
+    APPENDFS_RETURN_IF_ERROR(Send());
     record_ = last;
     return absl::OkStatus();
   }
 
-  void Send() {
+  absl::Status Send() {
+    // A later record must not take the place of one that has found no room.
+    APPENDFS_RETURN_IF_ERROR(target_.file().AwaitRoom(record_.size()));
     uint64_t number = ++count_, bytes = record_.size();
     File::Appended done = [this, number, bytes](absl::StatusOr<FileOffset> offset) {
       receipts_.Add(number, bytes, std::move(offset));
@@ -175,6 +179,7 @@ class Splitter {
     else
       target_.file().AppendAsync(record_, std::move(done));
     record_.clear();
+    return absl::OkStatus();
   }
 
   AppendTarget& target_;
@@ -186,6 +191,30 @@ class Splitter {
   uint64_t count_ = 0;
 };
 
+// Fails the records that are still queued. Returns an error that counts them, or else the first
+// failure of any record.
+absl::Status AbandonQueue(Client& client, Receipts& receipts) {
+  const std::vector<AppendQueueReport> queues = client.AppendQueues();
+  const std::string cause =
+      queues.empty() || queues[0].reason.empty() ? "no answer" : queues[0].reason;
+  const absl::Status late = NotSentError(MakeError(v1::TIMED_OUT, cause));
+  const uint64_t records = client.GiveUpAppends(late).records;
+  const absl::Status first = receipts.failure();
+  if (records == 0) return first;
+  const absl::Status& why = first.ok() ? late : first;
+  return MakeError(ReasonOf(why),
+                   StrCat(FromAbsl(why.message()), "; unconfirmed records: ", records));
+}
+
+// Gives the queued records one timeout before the process dies from a signal.
+absl::Status DrainQueue(Client& client, Receipts& receipts) {
+  const SystemClock clock;
+  const Duration deadline = clock.Monotonic() + client.options().timeout;
+  while (!client.AppendQueues().empty() && clock.Monotonic() < deadline)
+    SleepUnlessInterrupted(kDrainPollInterval);
+  return AbandonQueue(client, receipts);
+}
+
 }  // namespace
 
 absl::Status AppendAll(Client& client, int fd, const std::string& path,
@@ -195,18 +224,27 @@ absl::Status AppendAll(Client& client, int fd, const std::string& path,
   Receipts receipts(options, output);
   Splitter splitter(**target, options, receipts);
   absl::Status input;
-  while (input.ok() && !receipts.failed()) {
+  std::atomic<bool> is_signalled = false;
+  std::optional<SignalCleanup> on_signal(std::in_place);
+  on_signal->OnCreated([&] {
+    is_signalled = true;
+    return WithPath(path, DrainQueue(client, receipts));
+  });
+  while (input.ok() && receipts.failure().ok() && !is_signalled) {
     absl::StatusOr<std::string> bytes = ReadSome(fd, kInputBytes, "standard input");
     if (!bytes.ok()) input = bytes.status();
     if (!bytes.ok() || bytes->empty()) break;
     input = (*target)->BeforeAppends();
     if (input.ok()) input = splitter.Take(*bytes);
   }
-  if (input.ok()) splitter.End();
+  if (input.ok() && !is_signalled) input = splitter.End();
   input.Update(splitter.split());
   absl::Status flushed = (*target)->Finish();
+  on_signal.reset();  // after a signal, this waits for the end of the process
+  absl::Status appended = AbandonQueue(client, receipts);
+  (*target)->file().Flush().IgnoreError();  // waits for the callbacks, which use `receipts`
   receipts.Finish();
-  absl::Status appended = receipts.Summary(path);
+  receipts.PrintSummary(path);
   if (appended.ok()) appended = flushed;
   return WithPath(path, appended.ok() ? input : appended);
 }

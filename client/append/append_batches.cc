@@ -17,12 +17,12 @@ void AppendBatches::UseJournal(QueueJournal& journal, InodeId inode, ClientId cl
   client_ = client;
 }
 
-uint64_t AppendBatches::Restore(Duration now, Duration deadline, bool abandons) {
+uint64_t AppendBatches::Restore(Duration now, bool abandons) {
   const uint64_t bytes_before = bytes_;
   for (const QueueJournal::SavedBatch& saved : journal_->Load(inode_)) {
     const QueueJournal::SavedRecord& first = saved.records.front();
     if (saved.sequence || !FitsOpenBatch(first.bytes.size(), first.expected))
-      Open(first.bytes.size(), first.expected, deadline);
+      Open(first.bytes.size(), first.expected, now);
     for (const QueueJournal::SavedRecord& record : saved.records) {
       auto done = [journal = journal_,
                    handle = record.handle](const absl::StatusOr<FileOffset>& outcome) {
@@ -51,11 +51,11 @@ bool AppendBatches::FitsOpenBatch(size_t bytes, std::optional<FileOffset> expect
   return !expected || *last.expected + last.size() == *expected;
 }
 
-void AppendBatches::Open(size_t bytes, std::optional<FileOffset> expected, Duration deadline) {
+void AppendBatches::Open(size_t bytes, std::optional<FileOffset> expected, Duration now) {
   if (!batches_.empty()) batches_.back().closed = true;
   Batch& batch = batches_.emplace_back();
   batch.expected = expected;
-  batch.deadline = deadline;
+  batch.opened_at = now;
   batch.bytes = std::make_shared<BlockString>();
   batch.bytes->reserve(std::clamp<uint64_t>(last_batch_bytes_, bytes, batch_bytes_));
 }
@@ -87,13 +87,17 @@ void AppendBatches::Append(std::string_view record, Appended done, uint64_t entr
   bytes_ += record.size();
 }
 
-void AppendBatches::AddFailed(const absl::Status& status, Appended done, Duration deadline) {
+void AppendBatches::AddFailed(const absl::Status& status, Appended done) {
   if (!batches_.empty()) batches_.back().closed = true;
   Batch& batch = batches_.emplace_back();
   batch.closed = true;
-  batch.deadline = deadline;
   batch.records.push_back({0, std::move(done), ++records_});
   batch.outcome = status;
+}
+
+void AppendBatches::SetCallDeadline(Duration deadline) {
+  batches_.back().records.back().call_deadline = deadline;
+  next_call_deadline_ = std::min(next_call_deadline_, deadline);
 }
 
 void AppendBatches::Flush(FlushCallback done) {
@@ -101,6 +105,7 @@ void AppendBatches::Flush(FlushCallback done) {
     flushes_.push_back(std::move(done));
     return;
   }
+  next_call_deadline_ = std::min(next_call_deadline_, done.deadline());
   batches_.back().flushes.push_back(std::move(done));
   ++flushes_waiting_;
 }
@@ -121,7 +126,6 @@ void AppendBatches::Load(SpooledBatch batch) {
   loaded.spooled_bytes = std::move(batch.bytes);
   loaded.crc32c = batch.crc32c;
   loaded.written = batch.written;
-  loaded.deadline = Duration::max();
   loaded.spooled = loaded.closed = true;
   loaded.predecessor = PredecessorOf(at);
   next_ = std::min(next_, at);
@@ -293,6 +297,40 @@ std::optional<AppendCompletion> AppendBatches::Interrupt(uint64_t record, const 
   return std::nullopt;
 }
 
+void AppendBatches::ExpireCalls(Duration now, const absl::Status& cause,
+                                std::vector<AppendCompletion>& answers) {
+  next_call_deadline_ = Duration::max();
+  const auto is_late = [&](Duration deadline) {
+    if (deadline > now) next_call_deadline_ = std::min(next_call_deadline_, deadline);
+    return deadline <= now;
+  };
+  for (Batch& batch : batches_) {
+    for (size_t i = 0; i < batch.records.size(); ++i) {
+      AppendCompletion::Record& record = batch.records[i];
+      if (!is_late(record.call_deadline)) continue;
+      if (batch.outcome) {  // only the order of the callbacks has delayed it
+        answers.push_back({*batch.outcome});
+        answers.back().records.push_back(std::move(record));
+        batch.records.erase(batch.records.begin() + static_cast<std::ptrdiff_t>(i--));
+      } else if (std::optional<AppendCompletion> answer =
+                     Interrupt(record.id, NotSentError(cause))) {
+        if (HasReason(answer->outcome.status(), v1::IN_DOUBT))
+          answer->outcome = StillQueuedError(cause);
+        answers.push_back(*std::move(answer));
+      }
+    }
+    for (FlushCallback& flush : std::exchange(batch.flushes, {})) {
+      if (!is_late(flush.deadline())) {
+        batch.flushes.push_back(std::move(flush));
+        continue;
+      }
+      flush.Fail(StillQueuedError(cause));
+      answers.emplace_back().flushes.push_back(std::move(flush));
+      --flushes_waiting_;
+    }
+  }
+}
+
 std::vector<AppendBatches::Spilled> AppendBatches::Spill() {
   std::vector<Spilled> spilled;
   std::deque<Batch> rest;
@@ -324,7 +362,7 @@ std::vector<AppendBatches::Spilled> AppendBatches::Spill() {
          std::move(batch.records),
          std::move(batch.flushes),
          std::move(batch.spool_flushes),
-         batch.deadline});
+         batch.opened_at});
   }
   batches_ = std::move(rest);
   next_ = sent;

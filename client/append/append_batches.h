@@ -35,7 +35,7 @@ class AppendBatches {
     uint32_t crc32c = 0;
     std::vector<AppendCompletion::Record> records;
     std::vector<FlushCallback> flushes, spool_flushes;
-    Duration deadline{};
+    Duration opened_at{};     // when this process created the batch
     Duration first_queued{};  // the time of the first record, unless the batch is from the spool
     WriteTime written;
     Duration spool_by = Duration::max();  // deadline for spilling, set by FlushToSpool
@@ -76,7 +76,7 @@ class AppendBatches {
     SpooledBatch batch;
     std::vector<AppendCompletion::Record> records;
     std::vector<FlushCallback> flushes, spool_flushes;
-    Duration deadline{};  // when the batch's records time out
+    Duration opened_at{};
   };
 
   AppendBatches(uint64_t batch_bytes, SequenceSource& sequences)
@@ -86,18 +86,20 @@ class AppendBatches {
   void UseJournal(QueueJournal& journal, InodeId inode, ClientId client);
   // Queues what an earlier process left in the journal for this file, and returns its size. If
   // `abandons` is set, batches that were sent under another client id end in doubt.
-  uint64_t Restore(Duration now, Duration deadline, bool abandons);
+  uint64_t Restore(Duration now, bool abandons);
 
   // --- queueing --------------------------------------------------------------
   // Returns true if there is an open batch and this record can be added to it.
   bool FitsOpenBatch(size_t bytes, std::optional<FileOffset> expected) const;
   // Closes the open batch and opens a new one for a record of `bytes`.
-  void Open(size_t bytes, std::optional<FileOffset> expected, Duration deadline);
+  void Open(size_t bytes, std::optional<FileOffset> expected, Duration now);
   // Adds a record to the open batch.
   void Add(std::string_view record, Appended done, const WriteContext& context = {},
            Duration now = {});
   // Queues a record that is never sent. It completes with `status` after the records before it.
-  void AddFailed(const absl::Status& status, Appended done, Duration deadline);
+  void AddFailed(const absl::Status& status, Appended done);
+  // Sets when the call that waits for the last record times out.
+  void SetCallDeadline(Duration deadline);
   // Runs `done` when all queued records have completed.
   void Flush(FlushCallback done);
   // Like Flush, but `done` also runs once the records are durable in the spool, to which they move
@@ -141,6 +143,11 @@ class AppendBatches {
                        std::vector<Flusher>& flushes);
   // Completes an interrupted record early; see AppenderCore::Interrupt.
   std::optional<AppendCompletion> Interrupt(uint64_t record, const absl::Status& why);
+  // Completes the calls that have timed out. Their records are treated as in Interrupt, and all
+  // others stay queued. `cause` is the last failure, if any.
+  void ExpireCalls(Duration now, const absl::Status& cause, std::vector<AppendCompletion>& answers);
+  // No call times out before this time.
+  Duration next_call_deadline() const { return next_call_deadline_; }
   // Removes all batches that have neither completed nor come from the spool, so that they can be
   // spooled. Their boundaries and sequence numbers become final.
   std::vector<Spilled> Spill();
@@ -191,6 +198,7 @@ class AppendBatches {
   uint64_t records_ = 0;                // number of records ever queued; the last record's id
   int flushes_waiting_ = 0;             // flushes attached to batches
   std::vector<FlushCallback> flushes_;  // flushes of an empty queue, due immediately
+  Duration next_call_deadline_ = Duration::max();
   uint64_t last_batch_bytes_ = 4096;
   Sequence last_accepted_;  // highest sequence known to be accepted under the current client id
 };

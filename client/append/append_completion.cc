@@ -23,6 +23,7 @@ AppendCompletion CompleteInDoubt(AppendCompletion::Record& record, const absl::S
       InDoubtError(StrCat(why.message(), " before the append was answered"), absl::OkStatus());
   answer.records.push_back({record.start, std::move(record.done), record.id});
   record.done = [](const absl::StatusOr<FileOffset>&) {};
+  record.call_deadline = Duration::max();
   return answer;
 }
 

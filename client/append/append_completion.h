@@ -5,6 +5,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "client/append/flush_callback.h"
+#include "common/clock.h"
 #include "common/ids.h"
 #include "common/status.h"
 
@@ -18,6 +19,7 @@ struct AppendCompletion {
     uint32_t start = 0;  // byte offset of the record within its batch
     Appended done;
     uint64_t id = 0;
+    Duration call_deadline = Duration::max();  // set only while a call waits for the record
   };
 
   absl::StatusOr<FileOffset> outcome = FileOffset();  // offset of the batch's first byte

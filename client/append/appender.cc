@@ -21,10 +21,11 @@
 namespace appendfs {
 namespace {
 
-// Timeout of one OpenTail request; the core retries until its records expire. A chunk recovery
-// takes less than this, and a lost request costs the full timeout.
+// Timeout of one OpenTail request, which the core retries. A chunk recovery takes less than this,
+// and a lost request costs the full timeout.
 constexpr Duration kOpenTailTimeout = std::chrono::seconds(4);
 constexpr Duration kTailCheckTimeout = std::chrono::seconds(2);
+constexpr Duration kTailProbeTimeout = std::chrono::seconds(1);
 // With a spool, wait only this long for the cluster to free queue memory, and then spill.
 constexpr Duration kWaitForCluster = std::chrono::milliseconds(50);
 constexpr uint64_t kBytesPerYield = 1 << 20;
@@ -38,14 +39,36 @@ constexpr uint64_t kMaxBacklogOfRemovedFile = 8 << 20;
 // spool.
 constexpr size_t kMaxLogsPassingSpool = 16;
 
-FlushCallback WithOutcome(absl::AnyInvocable<void(absl::Status) &&> done) {
+FlushCallback WithOutcome(absl::AnyInvocable<void(absl::Status) &&> done,
+                          Duration deadline = Duration::max()) {
   auto outcome = std::make_shared<absl::Status>();
   auto report = [outcome, done = std::move(done)]() mutable { std::move(done)(*outcome); };
-  return {std::move(report), outcome};
+  return {std::move(report), outcome, deadline};
 }
 
 bool IsRefusal(const absl::Status& status) {
   return IsOutOfSpace(status) || IsPermanent(ReasonOf(status));
+}
+
+// Logs the failure of records that no call waits for. Their file may be closed already, and the log
+// is then the only report.
+void LogLostRecords(InodeId inode, const std::vector<AppendCompletion>& answers) {
+  for (const bool is_in_doubt : {true, false}) {
+    uint64_t records = 0;
+    absl::Status cause;
+    for (const AppendCompletion& answer : answers) {
+      if (answer.outcome.ok() || answer.bytes == 0 ||
+          HasReason(answer.outcome.status(), v1::IN_DOUBT) != is_in_doubt)
+        continue;
+      records += std::ranges::count(answer.records, Duration::max(),
+                                    &AppendCompletion::Record::call_deadline);
+      cause.Update(answer.outcome.status());
+    }
+    LOG_IF(ERROR, records > 0) << "accepted records "
+                               << (is_in_doubt ? "may be missing" : "were not stored")
+                               << ": inode=" << inode << " records=" << records << ": "
+                               << cause.message();
+  }
 }
 
 absl::Status SpoolShareError() {
@@ -398,7 +421,8 @@ Duration Appender::ChooseClusterWait() {
 
 void Appender::Sync(bool to_spool, absl::AnyInvocable<void(absl::Status) &&> done) {
   const Duration wait = to_spool ? ChooseClusterWait() : Duration::zero();
-  if (wait == Duration::zero()) return FlushTo(to_spool, WithOutcome(std::move(done)));
+  const Duration deadline = shared_.clock.Monotonic() + shared_.options.timeout;
+  if (wait == Duration::zero()) return FlushTo(to_spool, WithOutcome(std::move(done), deadline));
   SyncWithin(wait, [weak = weak_from_this(),
                     done = std::move(done)](std::optional<absl::Status> stored) mutable {
     if (stored && !HasReason(*stored, v1::SPOOLED)) return std::move(done)(*stored);
@@ -441,6 +465,7 @@ void Appender::SyncWithin(Duration limit,
 }
 
 void Appender::AfterDelivery(absl::AnyInvocable<void() &&> done) {
+  if (shared_.spool == nullptr) return Flush(std::move(done));
   Sync(/*to_spool=*/false, [weak = weak_from_this(), &executor = shared_.executor,
                             done = std::move(done)](const absl::Status& stored) mutable {
     if (!HasReason(stored, v1::SPOOLED)) return std::move(done)();
@@ -783,6 +808,7 @@ void Appender::Step() {
   while (true) {
     AppenderCore::Output output = core_.Poll(shared_.clock.Monotonic());
     CheckIfEnabled(core_);
+    LogLostRecords(inode_, output.answers);
     if (output.commit_time)
       shared_.health.latencies().OnCommit(*output.commit_time, shared_.clock.Monotonic());
     if (attached_as_ != core_.client()) DropStream();
@@ -833,9 +859,11 @@ void Appender::RequestTail(const OpenTailParams& params) {
   request.set_lock_client_id(guard.session.value());
   if (params.failed_reason == v1::TIMED_OUT && core_.tail() && shared_.on_silent_server)
     shared_.on_silent_server(core_.tail()->address);
-  Duration now = shared_.clock.Monotonic();
-  Duration deadline = std::min(core_.TailRequestDeadline(now),
-                               now + (core_.tail() ? kTailCheckTimeout : kOpenTailTimeout));
+  const Duration limit = core_.idle()   ? kTailProbeTimeout
+                         : core_.tail() ? kTailCheckTimeout
+                                        : kOpenTailTimeout;
+  // A call that times out can name the cause only if the request has ended by then.
+  const Duration deadline = shared_.clock.Monotonic() + std::min(limit, shared_.options.timeout);
   if (params.failed_handle && params.failed_reason != v1::GRANT_OUTDATED)
     LOG(INFO) << "asking for another tail: inode=" << inode_ << " chunk=" << params.failed_handle
               << " epoch=" << params.failed_epoch << " client=" << client

@@ -103,7 +103,7 @@ class Appender final : public AppendSink,
   void AddFile(uint64_t log_offset, const std::shared_ptr<KnownSize>& known);
   // Queues a record. If the context's interruption fires before the record completes, `done` is
   // called immediately: with the interruption's status if the record was never sent and never will
-  // be, otherwise with IN_DOUBT.
+  // be, otherwise with IN_DOUBT. The same holds for the timeout of an awaited record.
   void Append(std::string_view record, std::optional<FileOffset> expected, Appended done,
               const WriteContext& context = WriteContext::OfLibraryCall());
   // Waits until the queue has space for a record of `bytes`, and the spool too unless the cluster

@@ -118,25 +118,28 @@ bool AppenderCore::ClosesChunk() {
   return next != nullptr && next->size() > free_bytes;
 }
 
-void AppenderCore::Refuse(const absl::Status& status, Appended done, Duration now) {
-  queue_.AddFailed(status, std::move(done), now + options_.timeout);
+void AppenderCore::Refuse(const absl::Status& status, Appended done, Duration deadline) {
+  queue_.AddFailed(status, std::move(done));
+  queue_.SetCallDeadline(deadline);
 }
 
 bool AppenderCore::Queue(std::string_view record, std::optional<FileOffset> expected, Appended done,
                          Duration now, const WriteContext& context) {
+  const Duration deadline = context.is_awaited ? now + options_.timeout : Duration::max();
   if (record.empty() || record.size() > options_.batch_bytes) {
     Refuse(record.empty() ? MakeError(v1::INVALID, "a record must have at least one byte")
                           : MakeError(v1::TOO_LARGE, StrCat("a record of ", record.size(),
                                                             " bytes exceeds the limit of ",
                                                             options_.batch_bytes, " bytes")),
-           std::move(done), now);
+           std::move(done), deadline);
     return true;
   }
   const bool fits = !LeavesChunk(record.size()) && queue_.FitsOpenBatch(record.size(), expected) &&
                     (queue_.back().size() + record.size() < options_.small_batch_bytes ||
                      !RegainsAlignment(space_, queue_));
-  if (!fits) queue_.Open(record.size(), expected, now + options_.timeout);
+  if (!fits) queue_.Open(record.size(), expected, now);
   queue_.Add(record, std::move(done), context, now);
+  queue_.SetCallDeadline(deadline);
   if (context.relies_on_room) last_returned_ = queue_.last_record();
   if (!fits && spill_policy_.possible()) return true;  // Poll must set the timer for spooling
   // The first record needs a Poll even during the backoff before the next OpenTail request, because
@@ -208,8 +211,7 @@ AppendQueueReport AppenderCore::Report(Duration now) const {
   report.bytes = queue_.bytes();
   report.sent_batches = static_cast<uint64_t>(queue_.in_flight());
   if (const Batch* first = queue_.FirstQueued())
-    report.waiting = std::chrono::duration_cast<std::chrono::milliseconds>(
-        now - (first->deadline - options_.timeout));
+    report.waiting = std::chrono::duration_cast<std::chrono::milliseconds>(now - first->opened_at);
   if (tail_) {
     report.chunk = tail_->handle;
     report.epoch = tail_->epoch;
@@ -360,10 +362,7 @@ void AppenderCore::OnTailError(const absl::Status& status, Duration now) {
     next_request_at_ = now + options_.check_tail_after / 2;
     return;
   }
-  // The last request before a record's deadline may have had no time to get a response.
-  const bool cut_short = HasReason(status, v1::TIMED_OUT) && now >= TailRequestDeadline(now);
-  if (!cut_short || failures_ == 0 || !HasReason(last_failure_, v1::QUORUM_LOST))
-    last_failure_ = status;
+  last_failure_ = status;
   ++failures_;
   next_request_at_ = now + std::max<Duration>(RetryDelay(failures_), std::chrono::milliseconds(20));
   if (!MayRetryTailRequest(status)) OnRefusal(status, now);
@@ -507,19 +506,6 @@ void AppenderCore::FollowSender() {
     SwitchClient(sender, first.sent() && first.sequence <= newest_sent_);
 }
 
-void AppenderCore::Expire(Duration now) {
-  if (spill_policy_.possible()) return;  // with a spool, late records are spooled and never expire
-  for (Batch& batch : queue_) {
-    if (batch.spooled) continue;
-    if (batch.deadline > now) return;
-    if (batch.outcome) continue;
-    if (batch.in_doubt())
-      AbandonSent("the append was not answered in time");
-    else
-      Complete(batch, NotSentError(last_failure_));
-  }
-}
-
 void AppenderCore::CheckTimeout(Duration now) {
   if (!tail_ || queue_.in_flight() == 0 || now - last_progress_ < options_.fail_tail_after) return;
   LoseTail(v1::UNREACHABLE,
@@ -556,8 +542,7 @@ void AppenderCore::SendBatches(Output& output, Duration now) {
     const bool closes = ClosesChunk();
     output.send.push_back({tail_->handle, tail_->epoch, batch.sequence, batch.predecessor,
                            InFileOf(*tail_, batch.expected), batch.payload(), batch.crc32c,
-                           batch.spooled ? now : batch.deadline - options_.timeout, closes,
-                           tail_->grant});
+                           batch.spooled ? now : batch.opened_at, closes, tail_->grant});
     if (!closes) continue;
     full_ = MakeError(v1::CHUNK_FULL, StrCat("chunk=", tail_->handle, " is nearly full"));
     return;
@@ -627,10 +612,14 @@ std::optional<OpenTailParams> AppenderCore::ProbeTail(Duration now) {
 
 AppenderCore::Output AppenderCore::Poll(Duration now) {
   Output output;
-  Expire(now);
   CheckTimeout(now);
   if (has_several_senders()) SkipDelivered();
   queue_.TakeCompletions(output.answers, output.shipped, output.flushes);
+  if (now >= NextCallDeadline()) {
+    queue_.ExpireCalls(now, retry_cause(), output.answers);
+    // A withdrawn record may leave an empty batch.
+    queue_.TakeCompletions(output.answers, output.shipped, output.flushes);
+  }
   if (!output.shipped.empty()) spill_policy_.OnShipped(output.shipped.back().sequence);
   output.commit_time = std::exchange(commit_time_, std::nullopt);
   FollowSender();
@@ -647,21 +636,14 @@ AppenderCore::Output AppenderCore::Poll(Duration now) {
 }
 
 Duration AppenderCore::NextWake(Duration now) const {
-  Duration wake = queue_.empty() ? now + options_.timeout : queue_.front().deadline;
+  Duration wake = std::min({now + options_.timeout, NextCallDeadline(), SpillTime()});
   if (!requesting_tail_ && (!tail_ || needs_grant_))
     wake = std::min(wake, std::max(next_request_at_, now));
   if (tail_ && queue_.in_flight() > 0)
     wake = std::min(wake, std::max(TailCheckTime(), next_request_at_));
   if (tail_ && !needs_grant_ && queue_.in_flight() == 0 && !queue_.all_sent())
     wake = std::min(wake, send_policy_.next_small_batch_at());
-  if (spill_policy_.possible())
-    if (const Batch* first = queue_.FirstQueued())
-      wake = std::min({wake, first->deadline, SpillTime()});
   return std::max(wake, now + std::chrono::microseconds(200));
-}
-
-Duration AppenderCore::TailRequestDeadline(Duration now) const {
-  return queue_.empty() ? now + std::chrono::seconds(1) : queue_.front().deadline;
 }
 
 }  // namespace appendfs

@@ -104,12 +104,13 @@ class ChunkSpaceEstimate {
 //
 // Records collect in an open batch. A batch is closed when it is sent or full, and its boundaries
 // never change after that; it keeps its sequence, predecessor and checksum on every retry. A record
-// can fail in three ways:
-// - It fails definitely, and so do all later records (after EOF_MISMATCH, only those that expect an
+// has no deadline, and can fail in two ways:
+// - It is refused, and so are all later records (after EOF_MISMATCH, only those that expect an
 //   offset).
-// - It times out before it is sent.
-// - It ends IN_DOUBT, because it was sent and its outcome did not arrive before its deadline or the
-//   end of the session.
+// - It ends IN_DOUBT, because it was sent and its outcome did not arrive before the end of the
+//   session, or before a refusal.
+//
+// Only calls time out: a flush with a deadline, and the wait for an awaited record.
 //
 // A batch in doubt is abandoned. The next batch names the last accepted one as its predecessor, so
 // the primary rejects a late copy of the abandoned one. Under a new session the next batch waits
@@ -123,11 +124,10 @@ class ChunkSpaceEstimate {
 // outcomes, and other clients may be appending too. The last batch that fits closes the chunk.
 // While a stream approaches that end, the core has the master reserve the next chunk.
 //
-// With a spool (client/spool/spool.h), no record is abandoned because the cluster is slow or
-// unreachable. Queued batches move to the spool and are later loaded back in order. Batches from
-// the spool are never abandoned, have no deadline, and are sent before other queued batches. They
-// may belong to an earlier client id (BatchSenders); the core then sends one id's batches at a
-// time, and client() follows the first incomplete batch.
+// With a spool (client/spool/spool.h), queued batches move to the spool while the cluster is slow
+// or unreachable, and are later loaded back in order. Batches from the spool are never abandoned,
+// and are sent before other queued batches. They may belong to an earlier client id (BatchSenders);
+// the core then sends one id's batches at a time, and client() follows the first incomplete batch.
 class AppenderCore {
  public:
   using Appended = AppendCompletion::Appended;
@@ -172,8 +172,7 @@ class AppenderCore {
   uint64_t Restore(Duration now) {
     space_.BeginAt(std::nullopt);
     // With a spool, a batch's sequence number determines its client id.
-    const uint64_t bytes =
-        queue_.Restore(now, now + options_.timeout, /*abandons=*/senders_ == nullptr);
+    const uint64_t bytes = queue_.Restore(now, /*abandons=*/senders_ == nullptr);
     last_returned_ = queue_.last_record();  // the previous daemon may have acknowledged them all
     return bytes;
   }
@@ -181,8 +180,9 @@ class AppenderCore {
   // Queues a record. Returns true if Poll has work to do now.
   bool Queue(std::string_view record, std::optional<FileOffset> expected, Appended done,
              Duration now, const WriteContext& context = {});
-  // Fails a record with `status` without sending it, after the records before it have completed.
-  void Refuse(const absl::Status& status, Appended done, Duration now);
+  // Fails a record with `status` without sending it, after the records before it have completed or
+  // at `deadline`.
+  void Refuse(const absl::Status& status, Appended done, Duration deadline);
   // Returns the id of the last queued record.
   uint64_t last_record() const { return queue_.last_record(); }
   // Handles the interruption of the caller that waits for `record`. If the record was never sent
@@ -285,8 +285,6 @@ class AppenderCore {
   }
   // Returns when Poll should be called again if no event arrives. Requires !idle().
   Duration NextWake(Duration now) const;
-  // Returns the deadline for an OpenTail request that is sent now.
-  Duration TailRequestDeadline(Duration now) const;
   absl::Status CheckInvariants() const {
     APPENDFS_INVARIANT(tail_ || queue_.in_flight() == 0);
     APPENDFS_INVARIANT(last_returned_ <= queue_.last_record());
@@ -320,7 +318,10 @@ class AppenderCore {
   void OnGrantRefused(size_t index, const absl::Status& why, Duration now);
   void LoseTail(Reason reason, const absl::Status& why, Duration now);
   void AbandonSent(const char* why);
-  void Expire(Duration now);
+  // With a spool, the queue moves there before a call times out, and SpoolWaiters ends the call.
+  Duration NextCallDeadline() const {
+    return spill_policy_.possible() ? Duration::max() : queue_.next_call_deadline();
+  }
   void CheckTimeout(Duration now);
   void SendBatches(Output& output, Duration now);
   void MaybeRequestTail(Output& output, Duration now);

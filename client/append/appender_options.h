@@ -8,7 +8,7 @@
 namespace appendfs {
 
 struct AppenderOptions {
-  Duration timeout = std::chrono::seconds(30);  // each record's timeout, counted from queueing
+  Duration timeout = std::chrono::seconds(30);  // of a call that waits; records have none
   uint64_t batch_bytes = 1ull << 20;            // maximum batch size, and so record size
   uint64_t small_batch_bytes = 64ull << 10;     // a batch this large is sent without lingering
   uint64_t window_bytes = 16ull << 20;          // maximum bytes in flight

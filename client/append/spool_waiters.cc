@@ -22,7 +22,7 @@ void SpoolWaiters::Add(AppenderCore::Spilled& spilled, Duration now, Completions
   const Sequence sequence = spilled.batch.sequence;
   if (!spilled.records.empty()) {
     waiting_records_ += spilled.records.size();
-    const Duration deadline = std::max(spilled.deadline, now + kMinDiskTimeout);
+    const Duration deadline = std::max(spilled.opened_at + timeout_, now + kMinDiskTimeout);
     records_.push_back({sequence, deadline, std::move(spilled.records)});
   }
   for (auto& flushed : spilled.flushes) Flush(sequence, std::move(flushed), now);

@@ -7,10 +7,12 @@
 #include <memory>
 #include <utility>
 
+#include "client/append_errors.h"
 #include "client/c/errors.h"
 #include "client/c/functions.h"
 #include "client/c/handles.h"
 #include "client/c/path_lookup.h"
+#include "client/queued_file.h"
 #include "common/interruption.h"
 #include "common/str_cat.h"
 
@@ -30,10 +32,15 @@ std::string_view Bytes(const void* record, size_t size) {
   return {static_cast<const char*>(record), size};
 }
 
+QueuedFile& QueueOf(const appendfs_file& file) { return dynamic_cast<QueuedFile&>(*file.file); }
+
 // Python and Go flush before they close, which must not cost a second timeout during an outage.
 absl::Status FlushToClose(appendfs_file* file) {
-  if (!file->timed_out_in_spool || file->file->spooled_bytes() == 0) return Flush(file);
+  const bool has_spool = !file->client->options().spool_directory.empty();
+  const uint64_t pending = has_spool ? file->file->spooled_bytes() : file->file->queued_bytes();
+  if (!file->has_timed_out || pending == 0) return Flush(file);
   APPENDFS_RETURN_IF_ERROR(file->failure->Take());
+  if (!has_spool) return WithPath(file->path, StillQueuedError(absl::OkStatus()));
   return MakeError(v1::SPOOLED, StrCat("'", file->path, "': not on two servers yet; the records ",
                                        "are in the spool and will be appended later"));
 }
@@ -72,7 +79,7 @@ absl::Status Append(appendfs_file* file, const void* record, size_t size, uint64
   APPENDFS_RETURN_IF_ERROR(file->CheckAppending());
   const absl::StatusOr<FileOffset> at = file->file->Append(Bytes(record, size));
   file->failure->Record(at.status());
-  file->timed_out_in_spool = HasReason(at.status(), v1::SPOOLED);
+  file->has_timed_out = HasReason(at.status(), v1::SPOOLED);
   if (at.ok() && offset != nullptr) *offset = at->bytes();
   return at.status();
 }
@@ -85,9 +92,8 @@ absl::Status AppendAt(appendfs_file* file, const void* record, size_t size, uint
         v1::NOT_SUPPORTED,
         StrCat("'", file->path, "': a conditional append needs a client without the option spool"));
   const auto answer = std::make_shared<PendingAnswer<FileOffset>>();
-  file->file->AppendAtAsync(
-      FileOffset(offset), Bytes(record, size),
-      [answer](absl::StatusOr<FileOffset> at) { answer->Set(std::move(at)); });
+  QueueOf(*file).Queue(Bytes(record, size), FileOffset(offset), WriteContext::OfSynchronousCall(),
+                       [answer](absl::StatusOr<FileOffset> at) { answer->Set(std::move(at)); });
   file->file->FlushAsync([] {});
   // An interruption completes the record, with an error that says whether it may be stored.
   const InterruptionScope uninterrupted(nullptr);
@@ -99,23 +105,30 @@ absl::Status AppendAt(appendfs_file* file, const void* record, size_t size, uint
 absl::Status AppendAsync(appendfs_file* file, const void* record, size_t size,
                          appendfs_appended* done, void* context) {
   APPENDFS_RETURN_IF_ERROR(file->CheckAppending());
-  file->timed_out_in_spool = false;
-  file->file->AppendAsync(Bytes(record, size), [failure = file->failure, done,
-                                                context](const absl::StatusOr<FileOffset>& at) {
-    failure->Record(at.status());
-    if (done == nullptr) return;
-    if (at.ok()) return done(context, 0, at->bytes());
-    SetLastError(at.status());
-    done(context, errno, 0);
-  });
+  // A record that finds no room must fail this call, because success promises to keep it.
+  if (size <= file->file->max_record_bytes())
+    if (absl::Status room = file->file->AwaitRoom(size); !room.ok()) {
+      file->failure->Record(room);
+      return room;
+    }
+  file->has_timed_out = false;
+  QueueOf(*file).Queue(
+      Bytes(record, size), std::nullopt, {.is_acknowledged = true},
+      [failure = file->failure, done, context](const absl::StatusOr<FileOffset>& at) {
+        failure->Record(at.status());
+        if (done == nullptr) return;
+        if (at.ok()) return done(context, 0, at->bytes());
+        SetLastError(at.status());
+        done(context, errno, 0);
+      });
   return absl::OkStatus();
 }
 
 absl::Status Flush(appendfs_file* file) {
   absl::Status waited = file->AwaitQueued();
-  const bool is_spooled = HasReason(waited, v1::SPOOLED);
-  file->timed_out_in_spool = is_spooled;
-  if (!waited.ok() && !is_spooled) return waited;
+  const bool has_timed_out = HasReason(waited, v1::SPOOLED) || HasReason(waited, v1::IN_DOUBT);
+  file->has_timed_out = has_timed_out;
+  if (!waited.ok() && !has_timed_out) return waited;
   APPENDFS_RETURN_IF_ERROR(file->failure->Take());
   return waited;
 }

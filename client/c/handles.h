@@ -54,9 +54,8 @@ struct appendfs_file {
   std::shared_ptr<appendfs::LockUser> lock_user;
   std::shared_ptr<appendfs::c::FirstFailure> failure =
       std::make_shared<appendfs::c::FirstFailure>();
-  // The last call that waited for this handle's records returned SPOOLED, and none were added
-  // since.
-  std::atomic<bool> timed_out_in_spool = false;
+  // The last call that waited for this handle's records has timed out, and none were added since.
+  std::atomic<bool> has_timed_out = false;
 
   // CheckReading and CheckAppending return EBADF if the file was not opened for that access.
   // CheckAppending also returns EIO after the lock was lost, and EINTR after this thread's
@@ -64,7 +63,7 @@ struct appendfs_file {
   absl::Status CheckReading() const;
   absl::Status CheckAppending() const;
   // Waits until all records queued through any handle of the file have completed. Errors:
-  // INTERRUPTED, and SPOOLED if some are still in the spool after the timeout.
+  // INTERRUPTED, and SPOOLED or IN_DOUBT if some are still pending after the timeout.
   absl::Status AwaitQueued() const;
 };
 

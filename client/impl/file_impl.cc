@@ -34,10 +34,11 @@ absl::StatusOr<FileOffset> FileImpl::Append(std::string_view record) {
     absl::Notification arrived;
   };
   auto answer = std::make_shared<Answer>();
-  AppendAsync(record, [answer](absl::StatusOr<FileOffset> offset) {
-    answer->offset = std::move(offset);
-    answer->arrived.Notify();
-  });
+  Queue(record, std::nullopt, WriteContext::OfSynchronousCall(),
+        [answer](absl::StatusOr<FileOffset> offset) {
+          answer->offset = std::move(offset);
+          answer->arrived.Notify();
+        });
   FlushAsync([answer] {});  // the caller waits, so send without lingering
   answer->arrived.WaitForNotification();
   return answer->offset;
@@ -51,10 +52,11 @@ absl::Status FileImpl::CheckAppendable() const {
 }
 
 absl::Status FileImpl::Flush() {
-  auto flushed = std::make_shared<PendingAnswer<bool>>();
-  FlushAsync([flushed] { flushed->Set(true); });
-  APPENDFS_RETURN_IF_ERROR(flushed->Take().status());
-  return state_->appender->TakeFailure();
+  auto flushed = std::make_shared<PendingAnswer<std::optional<absl::Status>>>();
+  SyncAsync([flushed](const absl::Status& waited) { flushed->Set(std::optional(waited)); });
+  APPENDFS_ASSIGN_OR_RETURN(const std::optional<absl::Status> waited, flushed->Take());
+  APPENDFS_RETURN_IF_ERROR(state_->appender->TakeFailure());
+  return *waited;
 }
 
 absl::StatusOr<bool> FileImpl::HasReplicaAt(FileOffset offset) {

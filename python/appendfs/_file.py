@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
-from appendfs._library import FROM_END, Handle, call
+from appendfs._library import FROM_END, Handle, InDoubtError, call
 
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer, WriteableBuffer
@@ -139,15 +139,21 @@ class File(io.RawIOBase):
         return offset.value
 
     def append_soon(self, record: "ReadableBuffer") -> None:
-        """Queues one record. What becomes of it is told by sync() or close()."""
+        """Queues one record, which stays queued through an outage of any length. sync() and close()
+        report its failure."""
         call("append_async", self._open, *view(record), None, None)
         self._queued = True
 
     def sync(self) -> None:
         """Waits until all that was queued is durable; raises the first failure since the last
-        time."""
+        time. After the timeout it raises InDoubtError or SpooledError, and the records stay queued.
+        """
         self._queued = False
-        call("flush", self._open)
+        try:
+            call("flush", self._open)
+        except InDoubtError:
+            self._queued = True  # close() must report the records if they are still not stored
+            raise
 
     def lock(self, *, shared: bool = False, wait: float | None = None) -> None:
         """flock(2) across all clients and mounts. Waits for `wait` seconds, None: for as long as it

@@ -174,7 +174,10 @@ class ClientNode::Process final : private Session::Listener {
     if (node_.workload_.mounts &&
         !(daemon_ && std::ranges::all_of(node_.mount_.programs, &LogProgram::is_closed)))
       return false;
-    return outstanding_.empty() && (!spool_ || spool_->empty());
+    // The record of a call that has timed out may still be queued.
+    const auto has_queue = [](const File& file) { return file.appender->queued_bytes() > 0; };
+    return outstanding_.empty() && std::ranges::none_of(files_, has_queue) &&
+           (!spool_ || spool_->empty());
   }
   bool has_lock() const { return lock_user_ != nullptr && !lock_user_->lost; }
   Duration appends_stalled_since() const {
@@ -522,7 +525,8 @@ void ClientNode::Process::Write() {
                             outstanding_.erase(began);
                             if (outcome.ok()) files_[number].end = (*outcome + size).bytes();
                             world_.history->Answered(id, outcome);
-                          });
+                          },
+                          {.is_awaited = burst == 1});
   }
   if (kernel.Chance(0.3)) Flush(file, {number_, number, file.next - 1});
 }

@@ -55,7 +55,8 @@ typedef struct appendfs_file appendfs_file;
  * and O_EXCL. With O_CREAT, a new file gets `mode`, less the umask. Every write is an
  * append, with or without O_APPEND. O_TRUNC fails with EPERM. */
 appendfs_file* appendfs_open(appendfs_client* client, const char* path, int flags, mode_t mode);
-/* Flushes like appendfs_flush, with the same errors, and frees the handle even on failure. */
+/* Flushes like appendfs_flush, with the same errors, and frees the handle even on failure. Records
+ * that are still queued then stay so until the connection and all its handles are closed. */
 int appendfs_close(appendfs_file* file);
 
 /* Appends one record atomically, and waits until it is durable on two servers. Stores the
@@ -71,12 +72,14 @@ int appendfs_append(appendfs_file* file, const void* record, size_t size, uint64
  * two. */
 typedef void appendfs_appended(void* context, int error, uint64_t offset);
 /* Like appendfs_append, but only queues the record. Blocks only while more is queued than the
- * option "queue" allows. `record` may be reused as soon as the call returns. If this call itself
- * fails, `done` is not called. `done` may be NULL; appendfs_flush then reports failures. */
+ * option "queue" allows, and fails if that lasts for the timeout. A queued record has no deadline.
+ * `record` may be reused as soon as the call returns. If this call itself fails, `done` is not
+ * called. `done` may be NULL; appendfs_flush then reports failures. */
 int appendfs_append_async(appendfs_file* file, const void* record, size_t size,
                           appendfs_appended* done, void* context);
 /* Waits until all queued records are durable. Reports the first failure among this handle's
- * appends since the last flush. */
+ * appends since the last flush. After the timeout it fails with the reason "in doubt" or "spooled",
+ * and the records stay queued. */
 int appendfs_flush(appendfs_file* file);
 /* Returns the maximum size of a record, in bytes. */
 uint64_t appendfs_record_limit(appendfs_file* file);

@@ -81,40 +81,80 @@ TEST_F(AppenderCoreTest, ChecksumMismatch_SendsItAndWhatFollowedAgain) {
   EXPECT_TRUE(core_.idle());
 }
 
-TEST_F(AppenderCoreTest, NoTailByDeadline_TimesOut) {
-  Append("a");
-  core_.OnTailError(MakeError(v1::QUORUM_LOST, "one server only"), now_);
-  now_ += options_.timeout;
-  Poll();
-  EXPECT_EQ(ReasonOfAnswer(0), v1::TIMED_OUT);
-  EXPECT_TRUE(core_.idle());
-}
-
-TEST_F(AppenderCoreTest, LastTailRequestRunsOutOfTime_ErrorNamesTheCauseFromTheMaster) {
-  Append("a");
-  core_.OnTailError(MakeError(v1::QUORUM_LOST, "one server only"), now_);
-  now_ += options_.timeout;
-  core_.OnTailError(MakeError(v1::TIMED_OUT, "no answer"), now_);
-  Poll();
-  EXPECT_NE(answers_[0]->status().message().find("one server only"), std::string::npos);
-}
-
-TEST_F(AppenderCoreTest, SentAndUnansweredAtDeadline_IsInDoubtAndNextNamesLastAccepted) {
+TEST_F(AppenderCoreTest, OutageOfADay_SentAndUnsentRecordsAreStoredAfterIt) {
   Tail(kFirst);
   Append("a");
-  Outcome(kFirst, 1, FileOffset(0));
   Append("b");
-  now_ += seconds(10);
-  Append("c");
-  now_ += seconds(20);
+  now_ += std::chrono::hours(24);
   Poll();
-  EXPECT_EQ(ReasonOfAnswer(1), v1::IN_DOUBT);
-  EXPECT_FALSE(answers_[2]);
+  EXPECT_TRUE(order_.empty());
   Tail(kSecond);
   ASSERT_EQ(sent_.size(), 1u);
-  EXPECT_EQ(sent_[0].payload.view(), "c");
-  EXPECT_EQ(sent_[0].sequence, Sequence(3));
-  EXPECT_EQ(sent_[0].predecessor, Sequence(1));
+  EXPECT_EQ(sent_[0].sequence, Sequence(1)) << "so that the primary can deduplicate it";
+  Outcome(kSecond, 1, FileOffset(0));
+  Outcome(kSecond, 2, FileOffset(1));
+  EXPECT_EQ(**answers_[0], FileOffset(0));
+  EXPECT_EQ(**answers_[1], FileOffset(1));
+}
+
+TEST_F(AppenderCoreTest, AwaitedRecordUnsentAtTimeout_IsWithdrawnAndEarlierOnesStay) {
+  Append("a");
+  AppendAndWait("b");
+  core_.OnTailError(MakeError(v1::QUORUM_LOST, "one server only"), now_);
+  now_ += options_.timeout;
+  Poll();
+  EXPECT_FALSE(answers_[0]);
+  EXPECT_EQ(ReasonOfAnswer(1), v1::TIMED_OUT);
+  EXPECT_NE(answers_[1]->status().message().find("one server only"), std::string::npos);
+  Tail(kFirst);
+  ASSERT_EQ(sent_.size(), 1u);
+  EXPECT_EQ(sent_[0].payload.view(), "a");
+}
+
+TEST_F(AppenderCoreTest, AwaitedRecordSentAtTimeout_IsInDoubtAndStaysQueued) {
+  Tail(kFirst);
+  AppendAndWait("a");
+  now_ += seconds(10);
+  AppendAndWait("b");
+  now_ += options_.timeout - seconds(10);
+  Poll();
+  EXPECT_EQ(ReasonOfAnswer(0), v1::IN_DOUBT);
+  EXPECT_FALSE(answers_[1]);
+  EXPECT_EQ(core_.NextWake(now_), now_ + seconds(10));
+  Tail(kSecond);
+  Outcome(kSecond, 1, FileOffset(0));
+  Outcome(kSecond, 2, FileOffset(1));
+  EXPECT_EQ(**answers_[1], FileOffset(1));
+  EXPECT_EQ(order_, (std::vector<size_t>{0, 1}));
+}
+
+TEST_F(AppenderCoreTest, FlushTimesOut_IsInDoubtAndItsRecordsStayQueued) {
+  Append("a");
+  const auto outcome = std::make_shared<absl::Status>();
+  int timed_flushes = 0, untimed_flushes = 0;
+  core_.Flush({[&] { ++timed_flushes; }, outcome, now_ + seconds(5)});
+  core_.Flush([&] { ++untimed_flushes; });
+  now_ += seconds(5);
+  Poll();
+  EXPECT_EQ(ReasonOf(*outcome), v1::IN_DOUBT);
+  EXPECT_EQ(untimed_flushes, 0);
+  Tail(kFirst);
+  Outcome(kFirst, 1, FileOffset(0));
+  EXPECT_TRUE(answers_[0]->ok());
+  EXPECT_EQ(timed_flushes, 1);
+  EXPECT_EQ(untimed_flushes, 1);
+}
+
+TEST_F(AppenderCoreTest, AwaitedInvalidRecordBehindAnOutage_FailsAtTimeout) {
+  Append("a");
+  AppendAndWait("");
+  now_ += options_.timeout;
+  Poll();
+  EXPECT_EQ(ReasonOfAnswer(1), v1::INVALID);
+  Tail(kFirst);
+  Outcome(kFirst, 1, FileOffset(0));
+  EXPECT_EQ(order_, (std::vector<size_t>{1, 0}));
+  EXPECT_TRUE(core_.idle());
 }
 
 // An operator has force-sealed a chunk at less than its acknowledged length.
@@ -245,7 +285,7 @@ TEST_F(AppenderCoreTest, SessionExpired_SentIsInDoubtUnsentGoesOnUnderNewClient)
 TEST_F(AppenderCoreTest, SessionExpiredWithBatchesInDoubt_NextTailIsOfANewEpoch) {
   Tail(kFirst);
   Append("a");
-  now_ += options_.timeout;
+  core_.Fail(MakeError(v1::INTERRUPTED, "aborted"));
   Poll();
   ASSERT_EQ(ReasonOfAnswer(0), v1::IN_DOUBT) << "given up, and may still arrive";
   core_.OnSession(ClientId(8));
@@ -267,6 +307,19 @@ TEST_F(AppenderCoreTest, SessionExpiredWithBatchesInDoubt_NextTailIsOfANewEpoch)
   Append("c");
   ASSERT_TRUE(tail_request_);
   EXPECT_FALSE(tail_request_->failed_handle);
+}
+
+TEST_F(AppenderCoreTest, SentBatchAbandoned_NextNamesLastAccepted) {
+  Tail(kFirst);
+  Append("a");
+  Outcome(kFirst, 1, FileOffset(0));
+  Append("b");
+  core_.Fail(MakeError(v1::INTERRUPTED, "aborted"));
+  Append("c");
+  EXPECT_EQ(ReasonOfAnswer(1), v1::IN_DOUBT);
+  ASSERT_EQ(sent_.size(), 1u);
+  EXPECT_EQ(sent_[0].sequence, Sequence(3));
+  EXPECT_EQ(sent_[0].predecessor, Sequence(1));
 }
 
 TEST_F(AppenderCoreTest, FileRemoved_SentIsInDoubtAndUnsentFails) {

@@ -78,9 +78,9 @@ TEST_F(AppenderGrantsTest, RefusedAndNotSentSince_IsNotInDoubt) {
   Append("a");
   Refuse(kFirst, 1, v1::GRANT_OUTDATED);
   EXPECT_FALSE(core_.in_doubt());
-  now_ += options_.timeout;
+  core_.Fail(MakeError(v1::SHUTTING_DOWN, "closed"));
   Poll();
-  EXPECT_EQ(ReasonOfAnswer(0), v1::TIMED_OUT);
+  EXPECT_EQ(ReasonOfAnswer(0), v1::SHUTTING_DOWN);
 }
 
 TEST_F(AppenderGrantsTest, EarlierCopyWasLost_StaysInDoubtAndKeepsItsSequence) {

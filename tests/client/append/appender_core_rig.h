@@ -18,7 +18,8 @@ inline const AppendTail kSecond{ChunkHandle(101), Epoch(1), ServerId(2), "b:1"};
 // Holds a core, its latest output, and the results of all records so far.
 class AppenderCoreTest : public testing::Test {
  protected:
-  void Append(const std::string& record, std::optional<FileOffset> expected = std::nullopt) {
+  void Append(const std::string& record, std::optional<FileOffset> expected = std::nullopt,
+              const WriteContext& context = {}) {
     size_t index = answers_.size();
     answers_.emplace_back();
     core_.Queue(
@@ -27,8 +28,11 @@ class AppenderCoreTest : public testing::Test {
           answers_[index] = std::move(offset);
           order_.push_back(index);
         },
-        now_);
+        now_, context);
     Poll();
+  }
+  void AppendAndWait(const std::string& record) {
+    Append(record, std::nullopt, {.is_awaited = true});
   }
   void Poll() {
     AppenderCore::Output output = core_.Poll(now_);

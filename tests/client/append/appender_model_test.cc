@@ -111,8 +111,8 @@ class ModelFile {
 
 enum class Faults {
   kAll,
-  // Without the three causes that may fail a record: a stall longer than the timeout, an expired
-  // session, and a writer that is faster than the model's network, about 8 messages a second.
+  // Without the two causes that may fail a record: an expired session, and a call that waits for
+  // the record and times out.
   kRecoverable,
 };
 
@@ -160,8 +160,6 @@ class Scenario {
   }
 
  private:
-  static constexpr size_t kMaxUnanswered = 8;
-
   struct Outgoing {
     ClientId client;
     OutgoingBatch batch;
@@ -173,16 +171,19 @@ class Scenario {
 
   void QueueRecord() {
     size_t index = records_.size();
-    if (faults_ == Faults::kRecoverable && index - answered_ >= kMaxUnanswered) return;
+    const bool is_awaited = faults_ == Faults::kAll && random_() % 4 == 0;
     std::string record = StrCat("<", index, std::string(random_() % 20, '.'), ">");
     records_.push_back({record, std::nullopt});
-    core_->Queue(
-        record, std::nullopt,
-        [this, index](absl::StatusOr<FileOffset> offset) {
-          EXPECT_EQ(index, answered_++) << "answers keep the order of the records";
-          records_[index].answer = std::move(offset);
-        },
-        now_);
+    core_->Queue(record, std::nullopt,
+                 [this, index, is_awaited](absl::StatusOr<FileOffset> offset) {
+                   EXPECT_FALSE(records_[index].answer);
+                   EXPECT_TRUE(is_awaited || !HasReason(offset.status(), v1::TIMED_OUT));
+                   if (offset.ok() || !is_awaited) {  // only a timeout may overtake earlier records
+                     EXPECT_GE(index, std::exchange(answered_, index + 1));
+                   }
+                   records_[index].answer = std::move(offset);
+                 },
+                 now_, {.is_awaited = is_awaited});
   }
   void DeliverRequest() {
     if (requests_.empty()) return;
@@ -231,7 +232,7 @@ class Scenario {
         break;
       case 2: file_.Recover(); break;
       case 3:
-        if (faults_ == Faults::kAll && random_() % 10 == 0) now_ += std::chrono::seconds(31);
+        if (random_() % 10 == 0) now_ += std::chrono::seconds(31);
         break;
       case 4:
         if (faults_ == Faults::kAll && random_() % 10 == 0) {
@@ -322,9 +323,7 @@ TEST(AppenderModel, LossesFailuresAndRolls_ExactlyOnceInOrderAtTheRightOffset) {
   RunSeeds(Faults::kAll);
 }
 
-TEST(AppenderModel, RecoverableFaults_EveryRecordIsAcknowledgedBeforeItsTimeout) {
-  RunSeeds(Faults::kRecoverable);
-}
+TEST(AppenderModel, RecoverableFaults_EveryRecordIsAcknowledged) { RunSeeds(Faults::kRecoverable); }
 
 }  // namespace
 }  // namespace appendfs

@@ -27,14 +27,14 @@ struct Process {
     journal.requests.AdoptNotes();
     journal.queue.Recover();
     queue.UseJournal(journal.queue, kLog, client);
-    queue.Restore(std::chrono::seconds(9), Duration::max(), /*abandons=*/true);
+    queue.Restore(std::chrono::seconds(9), /*abandons=*/true);
     mutations.Restart(client);
   }
 
   void Write(uint64_t request, std::string_view record) {
     journal.requests.Begin(request);
     if (!queue.FitsOpenBatch(record.size(), std::nullopt))
-      queue.Open(record.size(), std::nullopt, Duration::max());
+      queue.Open(record.size(), std::nullopt, Duration::zero());
     queue.Add(record, [](const auto&) {}, {request, kHandle});
   }
 
@@ -236,7 +236,7 @@ TEST(RestoredQueueTest, Records_KeepTheirWriteTimes) {
   KillableMemory memory;
   {
     Process first(memory);
-    first.queue.Open(1, std::nullopt, Duration::max());
+    first.queue.Open(1, std::nullopt, Duration::zero());
     for (const int second : {2, 3})
       first.queue.Add(
           "x", [](const auto&) {}, {}, std::chrono::seconds(second));

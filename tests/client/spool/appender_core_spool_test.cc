@@ -214,7 +214,6 @@ class SpoolWaitersTest : public testing::Test {
   void Add(uint64_t sequence) {
     AppenderCore::Spilled spilled;
     spilled.batch.sequence = Sequence(sequence);
-    spilled.deadline = seconds(10);
     spilled.records.push_back({0,
                                [this](const absl::StatusOr<FileOffset>& outcome) {
                                  results_.push_back(ReasonOf(outcome.status()));

@@ -78,7 +78,30 @@ def test_what_may_be_in_the_file_is_not_written_again(here):
         here.cluster.settle()
         log.write("last\n")
         log.close()
-    assert (here.m / "log").read_text() in ("first\npaid 7\nlast\n", "first\nlast\n")
+    assert (here.m / "log").read_text() == "first\npaid 7\nlast\n"
+
+
+def test_queued_records_outlast_the_timeout_and_a_full_queue_refuses(here):
+    record = b"x" * 99_999 + b"\n"
+    with appendfs.connect(here.cluster.master, timeout="1s", queue="1M") as client:
+        log = client.open(f"{here.name}/log", "ab", buffering=0)
+        log.append(b"first\n")
+        accepted = 0
+        with here.cluster.servers_paused("chunkserver"):
+            with pytest.raises(OSError, match="queue stayed full"):
+                for _ in range(20):
+                    log.append_soon(record)
+                    accepted += 1
+            with pytest.raises(OSError, match="queue stayed full"):
+                log.sync()
+            with pytest.raises(appendfs.InDoubtError, match="stays queued"):
+                log.sync()
+            with pytest.raises(OSError):
+                log.append_at(0, b"withdrawn\n")
+            with pytest.raises(OSError):
+                log.close()
+        assert accepted > 1
+        wait_until(lambda: (here.m / "log").read_bytes() == b"first\n" + record * accepted)
 
 
 def test_close_tells_no_failure_that_was_made_good(here, client):

@@ -184,7 +184,8 @@ def test_a_late_error_is_reported_once_after_a_kill(cluster: Cluster, point: Pat
             os.write(fd, b"stored\n")
             os.fsync(fd)
             with paused(*servers):
-                os.write(fd, b"timed out\n")
+                os.write(fd, b"aborted\n")
+                cluster.cli("abort", point)
                 with fails_with(errno.EIO):
                     os.close(os.dup(fd))  # reports the error without clearing it
             return True

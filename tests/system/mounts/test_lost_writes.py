@@ -135,7 +135,9 @@ def run_beside(first):
     return do
 
 
-def test_fsync_tells_every_descriptor_of_a_lost_record(trouble):
+@pytest.mark.parametrize("kind", [UsedUpQuota, FullDisks])  # an outage loses no record
+def test_fsync_tells_every_descriptor_of_a_lost_record(make_cluster, kind):
+    trouble = kind(make_cluster)
     log = trouble.cluster.m / "d" / "log"
     # Not by open(2): a file that is made to be written to has its first chunk before the trouble.
     os.mknod(log)
