@@ -1,13 +1,23 @@
 """The file that is at a path by now."""
 
 import contextlib
+import ctypes
 import os
 import time
+from queue import SimpleQueue
 
 from appendfs._client import Client
-from appendfs._file import File
+from appendfs._file import File, view
+from appendfs._library import call, last_error
 
 LOOK_SECONDS = 60.0  # who rotates renames first, and compresses or removes much later
+
+
+def _put_outcome(outcomes: SimpleQueue[OSError | None], error: int, _offset: int) -> None:
+    outcomes.put(last_error(error) if error else None)
+
+
+_ON_APPENDED = ctypes.CFUNCTYPE(None, ctypes.py_object, ctypes.c_int, ctypes.c_uint64)(_put_outcome)
 
 
 class FileAtPath:
@@ -25,9 +35,16 @@ class FileAtPath:
     def record_limit(self) -> int:
         return self._file.record_limit
 
-    def write(self, data: memoryview) -> int:
+    def append(self, record: memoryview) -> None:
+        """Waits through an outage of any length. File.append would time out, and never tell whether
+        the record has reached the file."""
         self._look()
-        return self._file.write(data)
+        outcomes: SimpleQueue[OSError | None] = SimpleQueue()
+        call("append_async", self._file._open, *view(record), _ON_APPENDED, id(outcomes))
+        with contextlib.suppress(OSError):  # the flush only ends the batching delay
+            call("flush", self._file._open)
+        if error := outcomes.get():
+            raise error
 
     def close(self) -> None:
         self._file.close()

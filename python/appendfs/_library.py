@@ -12,7 +12,8 @@ FROM_END = 2**64 - 1
 
 
 class InDoubtError(OSError):
-    """The record may be in the file, once. Appending it again may double it."""
+    """The record may be in the file, or may still reach it, once. Appending it again may double
+    it."""
 
 
 class SpooledError(OSError):
@@ -119,15 +120,19 @@ def call(function: str, *arguments: Any) -> Any:
     result = _functions[function](*arguments)
     if result is not None and result != -1:
         return result
-    number = ctypes.get_errno()
+    raise last_error(ctypes.get_errno())
+
+
+def last_error(number: int) -> OSError:
+    """Returns this thread's last failure, whose errno is `number`."""
     words = os.fsdecode(_functions["error"]())
     if _functions["reason"]() == b"in doubt":
-        raise InDoubtError(number, words)
+        return InDoubtError(number, words)
     if _functions["reason"]() == b"spooled":
-        raise SpooledError(number, words)
+        return SpooledError(number, words)
     if _functions["reason"]() == b"not at end of file":
-        raise NotAtEndError(number, words)
-    raise OSError(number, words)  # Python makes it a FileNotFoundError and so on
+        return NotAtEndError(number, words)
+    return OSError(number, words)  # Python makes it a FileNotFoundError and so on
 
 
 class Handle:

@@ -85,7 +85,7 @@ class WriterProcess:
         if time.monotonic() >= self._restart_at:
             self._restart_at = time.monotonic() + RESTART_SECONDS
             if wakeup is not None:
-                self._warn("the writer process has died; starting another one")
+                self._warn("the writer process has died; starting another, which may repeat lines")
             self._start()
 
     def _send_wakeup(self, wakeup: _socket.socket) -> None:

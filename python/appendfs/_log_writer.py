@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from appendfs._at_path import FileAtPath
 from appendfs._client import connect
+from appendfs._library import InDoubtError
 from appendfs._log_queue import LogQueue
 
 POLL_SECONDS = 0.2
@@ -41,8 +42,8 @@ def warn(path: str, message: str) -> None:
 
 
 class LogWriter:
-    """Appends the records of a queue in batches, and retries each batch until it is durable.
-    run() has a thread of its own. Other threads may read the public attributes."""
+    """Appends the records of a queue in batches, and retries a batch while the cluster refuses
+    it. run() has a thread of its own. Other threads may read the public attributes."""
 
     def __init__(self, config: WriterConfig, queue: LogQueue, wakeup: socket.socket) -> None:
         self.holds_lock = False
@@ -96,7 +97,8 @@ class LogWriter:
                     batch = self._queue.take(file.record_limit)
                     unwritten = memoryview(batch.text)
                 while unwritten:  # once, unless a line is longer than the record limit
-                    unwritten = unwritten[file.write(unwritten):]
+                    self._append_at_most_once(file, unwritten[:file.record_limit])
+                    unwritten = unwritten[file.record_limit:]
                 self.error = ""
                 return self._queue.commit(batch)
             except OSError as error:
@@ -108,6 +110,14 @@ class LogWriter:
             time.sleep(pause)
             pause = min(2 * pause, MAX_RETRY_SECONDS)
 
+    def _append_at_most_once(self, file: FileAtPath, record: memoryview) -> None:
+        try:
+            file.append(record)
+        except InDoubtError as error:
+            if not self._config.quiet:
+                lines = bytes(record).count(b"\n")
+                warn(self._config.path, f"{lines} lines may be missing: {error.strerror}")
+
     def _open(self) -> FileAtPath:
         if self._file is None:
             config = self._config
@@ -118,7 +128,7 @@ class LogWriter:
 
 class ProgressMonitor:
     """Reports on stderr when the writer fails, stalls or recovers, and decides when to give up.
-    It runs beside the writer, which may be blocked in the library for a whole timeout."""
+    It runs beside the writer, which may be blocked in the library for a whole outage."""
 
     def __init__(self, config: WriterConfig, queue: LogQueue, now: float) -> None:
         self._config = config

@@ -22,7 +22,6 @@ CHECK_WRITER_SECONDS = 0.01
 MIN_POLL_SECONDS, MAX_POLL_SECONDS = 0.0001, 0.02
 # Stands for the count in a drop notice. It is a number so that any formatter leaves it as it is.
 COUNT_PLACEHOLDER = 918273645546372819
-HOST_PID_NAMESPACE = 0xEFFFFFFC  # the inode number that Linux gives it
 
 
 class LogHandler(logging.Handler):
@@ -33,16 +32,17 @@ class LogHandler(logging.Handler):
     process appends it. So, as with logging.FileHandler, the record survives os._exit and SIGKILL,
     forked processes can use the handler, and logging after close() reopens it.
 
-    The end of a container kills the writer too. With `sync=True` each call waits until its record
-    is durable. That is the default for the main process of a container and for children of PID 1
-    there. flush() and close() always wait.
+    The end of a container kills the writer too. A call of level ERROR or above therefore waits
+    until its record and all earlier ones are durable, as flush() and close() do. With `sync=True`
+    every call waits.
 
     When the writer fails or the cluster does not answer, the handler says so on stderr and queues
     up to `queue_bytes`. A record that finds no room within `max_wait` is dropped, and later ones
     are dropped without waiting until the writer makes progress. `dropped` counts them for this
     process, and a line in the log says how many are missing. After the program has exited, the
     writer gives up when it has made no progress for 10 seconds, and reports the loss on stderr.
-    An append whose outcome is unknown is repeated, so an outage can duplicate lines.
+    An outage repeats no line. If the session at the master expires while lines are on their way,
+    the writer reports on stderr that they may be missing.
 
     The writer checks once a minute whether the file was renamed or removed, and then continues in
     a new file at `path`. It does so at once if the file was sealed.
@@ -55,7 +55,7 @@ class LogHandler(logging.Handler):
     def __init__(
         self, path: str, master: str | None = None, *, client: Client | None = None,
         level: int | str = logging.NOTSET, max_wait: float = 1.0, queue_bytes: int = 8 << 20,
-        sync: bool | None = None, **options: str | float,
+        sync: bool = False, **options: str | float,
     ) -> None:
         if "spool" in options:
             raise ValueError("LogHandler takes no spool; it has its own queue (queue_bytes)")
@@ -63,7 +63,7 @@ class LogHandler(logging.Handler):
         self.path = path
         self.max_wait = max_wait
         self.queue_bytes = queue_bytes
-        self.sync = _ends_with_container() if sync is None else sync
+        self.sync = sync
         self.dropped = 0
         if client:
             master, options = client._arguments
@@ -96,7 +96,7 @@ class LogHandler(logging.Handler):
             self.handleError(record)
             return
         try:
-            self._enqueue(self._open(), line)
+            self._enqueue(self._open(), line, self.sync or record.levelno >= logging.ERROR)
         except Exception:
             self.dropped += 1
             self.handleError(record)
@@ -149,7 +149,7 @@ class LogHandler(logging.Handler):
             linger_seconds=LINGER_SECONDS, quiet=not logging.raiseExceptions,
         )
 
-    def _enqueue(self, writer: WriterProcess, line: bytes) -> None:
+    def _enqueue(self, writer: WriterProcess, line: bytes, waits: bool) -> None:
         queue = writer.queue
         now, end, durable = time.monotonic(), queue.end, queue.durable
         # One timeout per outage: after it, calls do not wait until the writer has made progress.
@@ -165,7 +165,7 @@ class LogHandler(logging.Handler):
         if queue.taken >= end or now >= self._check_writer_at:
             self._check_writer_at = now + CHECK_WRITER_SECONDS
             writer.wake()
-        if self.sync and not self._wait_durable(writer, deadline):
+        if waits and not self._wait_durable(writer, deadline):
             self._stalled_at = queue.durable
 
     @staticmethod
@@ -211,19 +211,6 @@ def _wait(writer: WriterProcess, condition: Callable[[], bool], deadline: float)
         time.sleep(min(pause, left))
         pause = min(1.25 * pause, MAX_POLL_SECONDS)
     return True
-
-
-def _ends_with_container() -> bool:
-    """Whether this process is PID 1 of a container or a child of it, as under `docker run --init`.
-    When PID 1 exits, the kernel kills the writer before it can empty the queue."""
-    if os.getpid() == 1:
-        return True
-    if os.getppid() != 1 or os.path.isdir("/run/systemd/system"):  # systemd outlives its services
-        return False
-    try:
-        return os.stat("/proc/self/ns/pid").st_ino != HOST_PID_NAMESPACE
-    except OSError:
-        return False
 
 
 _handlers: "weakref.WeakSet[LogHandler]" = weakref.WeakSet()

@@ -13,9 +13,9 @@ from typing import Any
 
 import pytest
 
-from cluster import STAGE, environment
+from cluster import STAGE, Cluster, environment
 from harness.here import Here
-from harness.processes import pause
+from harness.processes import pause, paused
 from ports import free_port
 from tools import daemon, run, wait_until
 
@@ -148,13 +148,12 @@ def test_keeps_what_file_handler_keeps(here: Here, tmp_path: Path, scenario: str
 
 
 @pytest.mark.parametrize("init", [(), ("sh", "-c", '"$@"; exit', "sh")], ids=["pid_1", "with_init"])
-def test_keeps_the_lines_of_a_container(here: Here, tmp_path: Path, init: tuple[str, ...]) -> None:
-    """The kernel kills the writer when PID 1 exits. /run is empty, as without systemd."""
-    container = (
-        "unshare", "--pid", "--fork", "--mount-proc",
-        "sh", "-ec", 'mount -t tmpfs none /run; exec "$@"', "sh",
-    )
-    result = run_program(here, tmp_path, "os._exit(3)", *container, *init)
+@pytest.mark.parametrize("end", ["sys.exit(3)", "logging.error('fatal'); os._exit(3)"])
+def test_keeps_the_lines_of_a_container(
+    here: Here, tmp_path: Path, init: tuple[str, ...], end: str
+) -> None:
+    """The kernel kills the writer when PID 1 exits."""
+    result = run_program(here, tmp_path, end, "unshare", "--pid", "--fork", "--mount-proc", *init)
     assert result.returncode == 3, result.stderr
     assert (here.m / "log").read_text() == (tmp_path / "plain.log").read_text() != ""
 
@@ -167,6 +166,14 @@ def test_flush_makes_records_durable(here: Here, logger: logging.Logger) -> None
     handler.flush()
     assert (here.m / "log").read_text().splitlines() == [f"INFO record {n}" for n in range(3000)]
     assert handler.dropped == 0
+
+
+def test_error_is_durable_when_the_call_returns(here: Here, logger: logging.Logger) -> None:
+    handler = attach(logger, here)
+    logger.info("first")
+    logger.error("failed")
+    assert handler._writer.queue.durable == handler._writer.queue.end
+    assert (here.m / "log").read_text() == "first\nfailed\n"
 
 
 def test_outlives_its_client(here: Here, logger: logging.Logger) -> None:
@@ -363,6 +370,43 @@ def test_writer_warns_of_a_stall_and_gives_up_only_after_the_program(
     assert not monitor.check(9010, "", False)
 
 
+def test_outage_beyond_the_timeout_repeats_no_line(
+    here: Here, logger: logging.Logger, capfd: Capture
+) -> None:
+    handler = attach(logger, here, timeout="1s")
+    logger.error("before")
+    with here.cluster.servers_paused("chunkserver"):
+        logger.info("during")
+        wait_for_stderr("cannot write, retrying")
+        late = here.cluster.cli("cat", "--timeout", "2s", f"{here.name}/log", check=False)
+        assert late.returncode != 0
+    logger.info("after")
+    handler.flush()
+    assert (here.m / "log").read_text() == "before\nduring\nafter\n"
+    assert "missing" not in capfd.readouterr().err
+
+
+def test_lost_session_is_reported_and_repeats_no_line(
+    make_cluster: Callable[..., Cluster], logger: logging.Logger, capfd: Capture
+) -> None:
+    cluster = make_cluster(mounts=1, closed=False, settings={"APPENDFS_SESSION_TIMEOUT": "3"})
+    handler = appendfs.LogHandler("/expired.log", cluster.master, max_wait=PATIENT, identity="none")
+    logger.addHandler(handler)
+    logger.error("before")
+    (writer,) = writer_pids("/expired.log")
+    with appendfs.connect(cluster.master, identity="none") as client:
+        with cluster.servers_paused("chunkserver"):
+            logger.info("in doubt")
+            wait_for_stderr("cannot write, retrying")
+            sessions = cluster.admin_status()["sessions"]
+            with paused(writer):
+                wait_until(lambda: cluster.admin_status()["sessions"] < sessions)
+            wait_for_stderr("/expired.log: 1 lines may be missing")
+        logger.error("after")
+        with client.open("/expired.log") as log:
+            assert log.read() in ("before\nafter\n", "before\nin doubt\nafter\n")
+
+
 def test_lines_that_never_arrive_are_reported(tmp_path: Path) -> None:
     program = (
         "import appendfs, logging\n"
@@ -386,7 +430,7 @@ logging.error("before")
 handler.flush()
 print("connected", flush=True)
 input()
-logging.error("during")
+logging.warning("during")
 flusher = gevent.spawn(handler.flush)
 gevent.sleep(0.01)
 print("flush waits:", not flusher.ready(), flush=True)
