@@ -28,7 +28,7 @@ inline bool MustQueue(LineOccasion occasion, const HeldLine& line) {
   const bool is_own = line.writer == HeldLine::Writer::kCaller || line.is_callers_handle;
   if (line.is_synced && is_own && occasion != LineOccasion::kStreamSync) return true;
   switch (occasion) {
-    case LineOccasion::kLook: return false;
+    case LineOccasion::kLook: return !line.is_stream && line.writer == HeldLine::Writer::kCaller;
     case LineOccasion::kOwnLook: return !line.is_stream && line.writer != HeldLine::Writer::kOther;
     case LineOccasion::kOffsetOpen: return !line.is_stream || line.is_synced;
     case LineOccasion::kStreamSync: return !line.is_stream && is_own;

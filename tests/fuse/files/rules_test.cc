@@ -47,7 +47,7 @@ TEST(LineRulesTest, MustQueue_Table) {
     HeldLine line;
     const char* queued;
   } rows[] = {
-      {{.writer = kCaller}, "-xxxxx"},
+      {{.writer = kCaller}, "xxxxxx"},
       {{.writer = kOther}, "--x---"},
       {{.writer = kOther, .is_callers_handle = true}, "--xxxx"},
       {{.writer = kUnknown}, "-xx--x"},

@@ -37,7 +37,7 @@ def test_rotation_falls_between_lines(here: Here, flags: int) -> None:
 def test_writer_sees_its_unfinished_line(here: Here, flags: int) -> None:
     with opened(here.m / "log", flags) as log:
         os.write(log, b"\na")
-        assert (here.m / "log").stat().st_size == 1
+        assert run("stat", "-c", "%s", here.m / "log").stdout == "1\n"
         assert os.fstat(log).st_size == 2
         os.write(log, b"b")
         assert os.lseek(log, 0, os.SEEK_END) == 3
@@ -49,6 +49,14 @@ def test_writer_sees_its_unfinished_line(here: Here, flags: int) -> None:
         os.utime(log, (1000, 1000))
     assert files_of_log(here) == [b"\nabcde"]
     assert (here.m2 / "log").stat().st_mtime == 1000
+
+
+def test_writer_finds_its_unfinished_line_by_name(here: Here) -> None:
+    with opened(here.m / "state.json", REDIRECT) as file:
+        os.write(file, b"{")
+        assert (here.m / "state.json").stat().st_size == 1
+        os.write(file, b"}")
+        assert (here.m / "state.json").read_bytes() == b"{}"
 
 
 @pytest.mark.parametrize("is_noticed", [False, True])
