@@ -282,6 +282,7 @@ void FileHandle::QueuePlan(WriteCore::Plan& plan, WriteContext context, PendingW
     return;
   }
   synced_line_ = 0;
+  line_ = ++last_line_;
   FillGap(plan.gap);
   std::string joined;
   std::string_view record = plan.bytes;
@@ -291,6 +292,7 @@ void FileHandle::QueuePlan(WriteCore::Plan& plan, WriteContext context, PendingW
     write.old_remainder = std::move(plan.old_remainder);
     write_state.early_ack.OnQueued(write_state.Now());
     context.is_unlocked = !has_locked_;
+    context.is_awaited = true;
     queue_->Queue(record, plan.expected, context,
                   [state = state_,
                    write = std::exchange(write, {})](const absl::StatusOr<FileOffset>& at) mutable {
@@ -353,8 +355,13 @@ bool FileHandle::HasRemainder() const {
 
 uint64_t FileHandle::MarkRemainderSynced() {
   absl::MutexLock order(&order_);
-  if (synced_line_ == 0 && HasRemainder()) synced_line_ = ++synced_lines_;
+  if (HasRemainder()) synced_line_ = line_;
   return synced_line_;
+}
+
+uint64_t FileHandle::CurrentLine() {
+  absl::MutexLock order(&order_);
+  return line_;
 }
 
 std::string FileHandle::Remainder() const {
@@ -388,6 +395,7 @@ void FileHandle::QueueHeld(std::string (WriteCore::*take)()) {
   }
   if (record.empty()) return;
   synced_line_ = 0;
+  line_ = ++last_line_;
   // The write that brought these bytes may be unanswered still, and must not start over any more.
   if (journal_) journal_->shared().requests.Note(held_request_, RecordKind::kWriteOutcome, {0});
   ++lock_user_->writes;

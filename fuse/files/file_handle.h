@@ -73,6 +73,9 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   std::optional<pid_t> RemainderObserver() const;
   bool HasRemainder() const;
   std::string Remainder() const;
+  // Returns a number for the line that Remainder belongs to. No other line of this process has
+  // it. All records before that line are queued when this returns.
+  uint64_t CurrentLine();
   // Returns false if no request on another handle can need these bytes. It takes no lock.
   bool MayHaveWatchedRemainder() const { return keeps_size_uncached_ || synced_line_ != 0; }
   // Marks the bytes that are held back as synced, until they are queued. Returns a number for their
@@ -231,7 +234,8 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   mutable absl::Mutex locks_mutex_;
   HandleJournal::LockOwners lock_owners_ ABSL_GUARDED_BY(locks_mutex_);
   absl::Mutex order_;  // held while the records of one write are queued
-  uint64_t synced_lines_ ABSL_GUARDED_BY(order_) = 0;
+  static inline std::atomic<uint64_t> last_line_ = 0;
+  uint64_t line_ ABSL_GUARDED_BY(order_) = ++last_line_;
   uint64_t held_request_ ABSL_GUARDED_BY(order_) = 0;  // the last write that has queued no record
 };
 

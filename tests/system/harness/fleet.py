@@ -56,8 +56,7 @@ class Fleet:
     def host(self, name: str, options: str = "rw") -> Iterator[LoggerMount]:
         assert isinstance(self.cluster, Cluster)
         self.enrol(name)
-        with logger_mount(self.cluster, name, identity=name,
-                          options=f"local_lock,{options}") as mount:
+        with logger_mount(self.cluster, name, identity=name, options=options) as mount:
             self.prepare(mount.point)
             yield mount
 

@@ -31,7 +31,7 @@ def test_other_mounts_get_no_lock(cluster: Cluster, host: JoinedHost) -> None:
         assert holder.ask(TRY) == DONE
         holder.write(b"line\n", sync=True)
         wait_until(lambda: (cluster.m / path).stat().st_size > 0)
-        rotate(cluster, f"/{path}", host.point)
+        rotate(cluster, f"/{path}", host.point / "jobs")
         assert start(host.point / "jobs/log").ask(TRY) == "EAGAIN"
         operator = start(cluster.m / path)
         for call in TRY, "fcntl.flock(fd, SH)", "setlk(W, wait=True)", "ofd(R)", "getlk(W)":
@@ -47,7 +47,8 @@ def test_libraries_get_no_lock(cluster: Cluster, host: JoinedHost) -> None:
         ("/log", identity, "this host's mount"),
     ):
         with appendfs.connect(cluster.master, identity=str(file)) as client, \
-                client.open(path, "a") as log, pytest.raises(OSError, match=remedy) as refusal:
+                client.open(path, "ab", buffering=0) as log, \
+                pytest.raises(OSError, match=remedy) as refusal:
             log.lock(wait=0)
         assert refusal.value.errno == errno.EOPNOTSUPP
 
