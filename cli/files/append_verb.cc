@@ -192,13 +192,14 @@ class Splitter {
 };
 
 // Fails the records that are still queued. Returns an error that counts them, or else the first
-// failure of any record.
-absl::Status AbandonQueue(Client& client, Receipts& receipts) {
+// failure of any record. With `file`, it waits for the callbacks of that file's records.
+absl::Status AbandonQueue(Client& client, Receipts& receipts, File* file = nullptr) {
   const std::vector<AppendQueueReport> queues = client.AppendQueues();
   const std::string cause =
       queues.empty() || queues[0].reason.empty() ? "no answer" : queues[0].reason;
   const absl::Status late = NotSentError(MakeError(v1::TIMED_OUT, cause));
   const uint64_t records = client.GiveUpAppends(late).records;
+  if (file != nullptr) file->Flush().IgnoreError();  // `receipts` has the errors
   const absl::Status first = receipts.failure();
   if (records == 0) return first;
   const absl::Status& why = first.ok() ? late : first;
@@ -241,8 +242,7 @@ absl::Status AppendAll(Client& client, int fd, const std::string& path,
   input.Update(splitter.split());
   absl::Status flushed = (*target)->Finish();
   on_signal.reset();  // after a signal, this waits for the end of the process
-  absl::Status appended = AbandonQueue(client, receipts);
-  (*target)->file().Flush().IgnoreError();  // waits for the callbacks, which use `receipts`
+  absl::Status appended = AbandonQueue(client, receipts, &(*target)->file());
   receipts.Finish();
   receipts.PrintSummary(path);
   if (appended.ok()) appended = flushed;

@@ -50,22 +50,20 @@ bool IsRefusal(const absl::Status& status) {
   return IsOutOfSpace(status) || IsPermanent(ReasonOf(status));
 }
 
-// Logs the failure of records that no call waits for. Their file may be closed already, and the log
-// is then the only report.
+// Logs the records that are lost without a refusal while no call waits for them. Their file may be
+// closed already, and the log is then the only report.
 void LogLostRecords(InodeId inode, const std::vector<AppendCompletion>& answers) {
-  for (const bool is_in_doubt : {true, false}) {
+  for (const Reason reason : {v1::IN_DOUBT, v1::SHUTTING_DOWN}) {
     uint64_t records = 0;
     absl::Status cause;
     for (const AppendCompletion& answer : answers) {
-      if (answer.outcome.ok() || answer.bytes == 0 ||
-          HasReason(answer.outcome.status(), v1::IN_DOUBT) != is_in_doubt)
-        continue;
+      if (answer.bytes == 0 || !HasReason(answer.outcome.status(), reason)) continue;
       records += std::ranges::count(answer.records, Duration::max(),
                                     &AppendCompletion::Record::call_deadline);
       cause.Update(answer.outcome.status());
     }
     LOG_IF(ERROR, records > 0) << "accepted records "
-                               << (is_in_doubt ? "may be missing" : "were not stored")
+                               << (reason == v1::IN_DOUBT ? "may be missing" : "were not stored")
                                << ": inode=" << inode << " records=" << records << ": "
                                << cause.message();
   }

@@ -96,7 +96,8 @@ class LogHandler(logging.Handler):
             self.handleError(record)
             return
         try:
-            self._enqueue(self._open(), line, self.sync or record.levelno >= logging.ERROR)
+            level = record.levelno or 0  # logging.makeLogRecord leaves it None
+            self._enqueue(self._open(), line, self.sync or level >= logging.ERROR)
         except Exception:
             self.dropped += 1
             self.handleError(record)

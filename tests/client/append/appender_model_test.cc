@@ -160,6 +160,8 @@ class Scenario {
   }
 
  private:
+  static constexpr size_t kMaxUnanswered = 64;  // as a full queue blocks a writer
+
   struct Outgoing {
     ClientId client;
     OutgoingBatch batch;
@@ -171,6 +173,7 @@ class Scenario {
 
   void QueueRecord() {
     size_t index = records_.size();
+    if (index >= answered_ + kMaxUnanswered) return;
     const bool is_awaited = faults_ == Faults::kAll && random_() % 4 == 0;
     std::string record = StrCat("<", index, std::string(random_() % 20, '.'), ">");
     records_.push_back({record, std::nullopt});
@@ -178,7 +181,7 @@ class Scenario {
                  [this, index, is_awaited](absl::StatusOr<FileOffset> offset) {
                    EXPECT_FALSE(records_[index].answer);
                    EXPECT_TRUE(is_awaited || !HasReason(offset.status(), v1::TIMED_OUT));
-                   if (offset.ok() || !is_awaited) {  // only a timeout may overtake earlier records
+                   if (!is_awaited) {  // only a call that times out may overtake earlier records
                      EXPECT_GE(index, std::exchange(answered_, index + 1));
                    }
                    records_[index].answer = std::move(offset);

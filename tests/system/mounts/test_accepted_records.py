@@ -131,4 +131,5 @@ def test_append_command_counts_the_lines_that_it_leaves(here: Here, end: str) ->
             assert command.wait(PATIENCE) == -signal.SIGTERM
         error = command.communicate(timeout=PATIENCE)[1]
     assert command.returncode != 0
-    assert "record 2: " in error and "unconfirmed records: 2" in error
+    assert error.endswith("unconfirmed records: 2\n")
+    assert end == "SIGTERM" or "record 2: " in error
