@@ -206,18 +206,28 @@ absl::StatusOr<Unmounted> RemoveStaleMount(const MountEntry& mount, bool expects
   return done;
 }
 
-// Waits while the spool is draining, because the daemon stops delivering when it is unmounted. An
-// outage must not hold up a reboot.
+// Returns the bytes of closed files that a mount without a spool would lose if it ended now.
+uint64_t BytesOnlyInMemory(const MountReport& report) {
+  const bool is_at_risk =
+      report.stats && !report.stats->has_spool() && report.stats->file_handles() == 0;
+  return is_at_risk ? report.stats->queued_bytes() : 0;
+}
+
+// Waits while the spool or the queue is draining, because the daemon stops delivering when it is
+// unmounted. An outage must not hold up a reboot.
 MountReport AwaitDraining(MountReport report) {
+  const auto backlog = [](const MountReport& one) {
+    return one.stats ? one.stats->spool().bytes() + BytesOnlyInMemory(one) : 0;
+  };
   const Duration begun = SystemClock().Monotonic();
   Duration progressed = begun;
-  while (report.stats && report.stats->spool().bytes() != 0) {
+  while (backlog(report) != 0) {
     const Duration now = SystemClock().Monotonic();
     if (now - progressed > kDrainStallTimeout || now - begun > kShutdownTimeout) break;
     std::this_thread::sleep_for(kExitPollInterval);
     MountReport next = ReportMount(report.mount, kDaemonTimeout);
     if (next.state == MountState::kUnresponsive) continue;
-    if (next.stats && next.stats->spool().bytes() < report.stats->spool().bytes()) progressed = now;
+    if (backlog(next) < backlog(report)) progressed = now;
     report = std::move(next);
   }
   return report;
@@ -361,7 +371,14 @@ absl::StatusOr<Unmounted> Unmount(const UnmountArguments& arguments) {
   if (!mount.ok()) return mount.status();
   if (arguments.wait) return UnmountWhenDelivered(*mount, wait);
   const MountReport report = ReportMount(*mount, kDaemonTimeout);
-  if (!arguments.dead && !arguments.lazy) return UnmountAndVerify(AwaitDraining(report));
+  if (!arguments.dead && !arguments.lazy) {
+    const MountReport drained = AwaitDraining(report);
+    if (BytesOnlyInMemory(drained) == 0) return UnmountAndVerify(drained);
+    return Unmounted{.mountpoint = mount->mountpoint,
+                     .unmounted = false,
+                     .text = "still mounted; repeat this command, or abandon the lines with --lazy",
+                     .end = MountEnd{MountEnd::Daemon::kRunning, drained}};
+  }
   if (report.state == MountState::kDead) return RemoveStaleMount(*mount, arguments.dead);
   if (arguments.dead)
     return Unmounted{.mountpoint = mount->mountpoint,

@@ -438,10 +438,15 @@ int RunMount(MountOptions options, const Connector& connect, const std::function
     const absl::Status served = session->Serve();
     state.unmounting = true;
     inotify.reset();
-    if (!state.FlushAll(options.timeout + std::chrono::seconds(1)))
-      LOG(ERROR) << (state.spool.active()
-                         ? "unmounting with pending appends, which the next mount will send"
-                         : "unmounting with appends that could not be made durable");
+    const bool is_flushed = state.FlushAll(options.timeout + std::chrono::seconds(1));
+    if (!is_flushed && state.spool.active()) {
+      LOG(ERROR) << "unmounting with pending appends, which the next mount will send";
+    } else if (!is_flushed) {
+      const AppendsGivenUp lost = state.client.GiveUpAppends(
+          MakeError(v1::SHUTTING_DOWN, "the cluster did not respond before the unmount"));
+      LOG(ERROR) << "unmounting with appends that could not be made durable: files=" << lost.files
+                 << " records=" << lost.records << " bytes=" << lost.bytes;
+    }
     stop_signals.SetAction(nullptr);
     state.leases.Stop();
     if (supervised != nullptr) supervised->ReportEnding();

@@ -60,7 +60,10 @@ absl::Status WaitForQueue(File& file, DurabilityLevel durability) {
   AwaitStored(file, durability, [answered](const absl::Status& stored) {
     answered->Set(stored.ok() ? absl::StatusOr<bool>(true) : stored);
   });
-  return answered->Take().status();
+  const absl::Status waited = answered->Take().status();
+  // Only the records are in doubt. The caller's own operation has not begun, and may be retried.
+  return HasReason(waited, v1::IN_DOUBT) ? MakeError(v1::TIMED_OUT, FromAbsl(waited.message()))
+                                         : waited;
 }
 
 absl::StatusOr<Buffer> ReadAfterQueue(File& file, FileOffset offset, uint64_t length,

@@ -240,7 +240,7 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
 };
 
 // Blocks until all records already queued on `file` have completed, or this thread is interrupted.
-// Returns SPOOLED if records are still in the spool after the mount's timeout.
+// After the mount's timeout, returns SPOOLED if they are in the spool, and otherwise TIMED_OUT.
 absl::Status WaitForQueue(File& file, DurabilityLevel durability = DurabilityLevel::kOnServers);
 // Reads with read-your-writes consistency: the result includes everything written through this
 // mount. Returns SPOOLED if the requested data is still in the spool. If it has waited for all

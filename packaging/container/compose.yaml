@@ -107,7 +107,7 @@ services:
     volumes: ["mount-identity:/etc/appendfs/identities", "operator-identity:/root/.config",
               "tokens:/var/lib/appendfs-tokens"]
     devices: [/dev/fuse]
-    cap_add: [SYS_ADMIN]
+    cap_add: [SYS_ADMIN, SYS_PTRACE]
     security_opt: ["apparmor:unconfined"]
     environment: {APPENDFS_MASTER: "master1:9400,master2:9400,master3:9400"}
     command:

@@ -68,6 +68,38 @@ def test_fsync_succeeds_once_the_late_lines_are_stored(here: Here) -> None:
         os.close(log)
 
 
+def test_follower_outlasts_the_timeout_beside_queued_lines(here: Here, tmp_path: Path) -> None:
+    seen = tmp_path / "seen"
+    (here.m / "log").write_text("first\n")
+    with here.cluster.mounted("timeout=1s", here.name) as point, seen.open("w") as output, daemon(
+        "tail", "-f", "---disable-inotify", "-s", "0.1", point / "log", stdout=output
+    ) as tail:
+        def has_polled_long_enough() -> bool:
+            calls = here.cluster.json("mount-stats", point)["calls"]
+            return bool(seen.read_text()) and calls["getattr"]["count"] > 15
+
+        wait_until(has_polled_long_enough)
+        with outage_with_accepted_line(here.cluster, point / "log") as log:
+            for _ in range(3):
+                with fails_with(errno.EIO):
+                    os.fsync(log)
+        os.close(log)
+        wait_until(lambda: seen.read_text().endswith("sent\naccepted\n") or tail.poll())
+        assert tail.poll() is None and seen.read_text() == (here.m / "log").read_text()
+
+
+def test_umount_command_keeps_a_mount_whose_lines_are_only_in_memory(here: Here) -> None:
+    with here.cluster.mounted("timeout=1s", here.name) as point:
+        with outage_with_accepted_line(here.cluster, point / "log") as log:
+            with fails_with(errno.EIO):
+                os.close(log)
+            wait_until(lambda: not int(here.cluster.json("mount-stats", point)["file_handles"]))
+            refused = here.cluster.cli("umount", point, check=False)
+            assert refused.returncode == 5 and "only on this host" in refused.stderr
+        wait_until(lambda: here.cluster.cli("umount", point))
+    assert (here.m / "log").read_text().endswith("sent\naccepted\n")
+
+
 def test_unmount_in_an_outage_logs_what_it_loses(here: Here, tmp_path: Path) -> None:
     point, messages = tmp_path / "mount", tmp_path / "messages"
     point.mkdir()
