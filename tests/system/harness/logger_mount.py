@@ -20,7 +20,8 @@ class LoggerMount:
         """Waits until the cluster has every record."""
         def is_drained() -> bool:
             stats = self.cluster.json("mount-stats", self.point)
-            assert stats["spool"]["bytes"] == stats["queued_bytes"] == 0, stats["spool"]
+            spool = stats.get("spool", {"bytes": 0})
+            assert spool["bytes"] == stats["queued_bytes"] == 0, spool
             return True
 
         wait_until(is_drained, PATIENCE, f"{self.point.name} has sent its records")

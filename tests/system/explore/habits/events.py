@@ -133,7 +133,7 @@ def long_outage(trial: Trial) -> None:
                        "the sessions have ended")
 
     with followed(trial), copied_and_rotated(trial) as begin_copies:
-        trial.write_during(obstacle())
+        trial.write_during(obstacle(), ends_sessions=True)
         trial.fleet.await_drained()
 
 

@@ -77,10 +77,12 @@ class Trial:
         finally:
             self._compare_calls(writers)
 
-    def write_during(self, obstacle: contextlib.AbstractContextManager[None]) -> None:
+    def write_during(self, obstacle: contextlib.AbstractContextManager[None],
+                     ends_sessions: bool = False) -> None:
         """The obstacle lasts until all programs that need no cluster have finished a round."""
         with obstacle:
-            writers = self._start_round([one for one in self.writers if not one.may_fail])
+            writers = self._start_round([one for one in self.writers
+                                         if not one.may_fail(ends_sessions)])
             waiting = [writer for writer in writers if writer.needs_cluster]
             self._compare_calls([one for one in writers if one not in waiting], MAX_OUTAGE_SECONDS)
         self._compare_calls(waiting)

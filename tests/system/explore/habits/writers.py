@@ -41,11 +41,11 @@ class Writer:
     def needs_cluster(self) -> bool:
         return self.user == "plain" or HABITS[self.habit].needs_cluster
 
-    @property
-    def may_fail(self) -> bool:
-        """The guest's timeout is shorter than an outage, and a quota needs a spool to wait in."""
+    def may_fail(self, ends_sessions: bool) -> bool:
+        """The guest's timeout is shorter than an outage. Without a spool, a write fails at a quota,
+        and if its session ends before the reply."""
         return (self.user == "guest" and self.needs_cluster
-                or self.user == "plain" and self.is_at_quota)
+                or self.user == "plain" and (self.is_at_quota or ends_sessions))
 
     def differs(self, difference: str) -> None:
         self.difference = self.difference or difference
