@@ -1,6 +1,7 @@
 #pragma once
 
 #include "client/appendfs.h"
+#include "common/clock.h"
 
 namespace appendfs {
 
@@ -17,6 +18,9 @@ class LogAccess {
   // of closed files. Returns false after the time that a healthy cluster may take, and at once if
   // the log has a backlog.
   virtual absl::StatusOr<bool> AwaitDelivery(InodeId log) = 0;
+  // Returns when file data last arrived from any chunkserver, which tells a slow link from an
+  // outage.
+  virtual Duration LastDataReceived() = 0;
 };
 
 }  // namespace appendfs

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 
 #include "common/interruption.h"
 
@@ -23,6 +24,9 @@ struct WriteContext {
   // The writer's call returns only with the record's outcome. After the client's timeout, the
   // record therefore completes early, as after an interruption.
   bool is_awaited = false;
+  // If set, and the record cannot be withdrawn at that timeout, this runs instead. The record's own
+  // callback then gets its real outcome later.
+  std::function<void()> on_kept{};
 
   // Returns the context that File::AppendAsync documents for the calling thread.
   static WriteContext OfLibraryCall() {

@@ -200,7 +200,7 @@ absl::Status AbandonQueue(Client& client, Receipts& receipts, File* file = nullp
   const absl::Status late = NotSentError(MakeError(v1::TIMED_OUT, cause));
   const uint64_t records = client.GiveUpAppends(late).records;
   if (file != nullptr) file->Flush().IgnoreError();  // `receipts` has the errors
-  const absl::Status first = receipts.failure();
+  absl::Status first = receipts.failure();
   if (records == 0) return first;
   const absl::Status& why = first.ok() ? late : first;
   return MakeError(ReasonOf(why),

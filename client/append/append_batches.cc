@@ -64,6 +64,7 @@ void AppendBatches::Add(std::string_view record, Appended done, const WriteConte
                         Duration now) {
   Append(record, std::move(done), journal_ == nullptr ? 0 : AddToJournal(record, context, now),
          now);
+  if (context.on_kept) batches_.back().records.back().on_kept = context.on_kept;
 }
 
 uint64_t AppendBatches::AddToJournal(std::string_view record, const WriteContext& context,
@@ -280,7 +281,7 @@ std::optional<AppendCompletion> AppendBatches::Interrupt(uint64_t record, const 
     if (batch.outcome || batch.records.empty() || batch.records.back().id < record) continue;
     auto found = std::ranges::find(batch.records, record, &AppendCompletion::Record::id);
     if (found == batch.records.end()) return std::nullopt;
-    if (batch.sent() || record != records_) return CompleteInDoubt(*found, why);
+    if (!CanWithdraw(batch, record)) return CompleteInDoubt(*found, why);
     AppendCompletion answer;
     answer.outcome = why;
     answer.bytes = batch.size() - found->start;
@@ -312,6 +313,9 @@ void AppendBatches::ExpireCalls(Duration now, const absl::Status& cause,
         answers.push_back({*batch.outcome});
         answers.back().records.push_back(std::move(record));
         batch.records.erase(batch.records.begin() + static_cast<std::ptrdiff_t>(i--));
+      } else if (record.on_kept && !CanWithdraw(batch, record.id)) {
+        record.call_deadline = Duration::max();
+        answers.emplace_back().flushes.emplace_back(std::exchange(record.on_kept, nullptr));
       } else if (std::optional<AppendCompletion> answer =
                      Interrupt(record.id, NotSentError(cause))) {
         if (HasReason(answer->outcome.status(), v1::IN_DOUBT))

@@ -176,6 +176,9 @@ class AppendBatches {
   absl::Status CheckInvariants() const;
 
  private:
+  bool CanWithdraw(const Batch& batch, uint64_t record) const {
+    return !batch.sent() && record == records_;
+  }
   Sequence PredecessorOf(size_t index) const;
   uint64_t AddToJournal(std::string_view record, const WriteContext& context, Duration now);
   void Append(std::string_view record, Appended done, uint64_t entry, Duration queued_at);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -20,6 +21,7 @@ struct AppendCompletion {
     Appended done;
     uint64_t id = 0;
     Duration call_deadline = Duration::max();  // set only while a call waits for the record
+    std::function<void()> on_kept{};           // see WriteContext
   };
 
   absl::StatusOr<FileOffset> outcome = FileOffset();  // offset of the batch's first byte

@@ -52,6 +52,7 @@ class ClientImpl final : public Client,
   absl::StatusOr<bool> AwaitDelivery(InodeId log) override {
     return components_->AwaitDelivery(log);
   }
+  Duration LastDataReceived() override { return components_->chunks().LastDataReceived(); }
   absl::StatusOr<DirectoryPage> ListEntries(v1::ReadDirectoryRequest request,
                                             bool with_lengths) override;
   absl::StatusOr<v1::ListLogsResponse> ListLogs(v1::ListLogsRequest request) override {

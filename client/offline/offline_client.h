@@ -118,6 +118,7 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
   Sequence ReserveSequence() override { return components_.sequences().Next(); }
   absl::Status AwaitDurable(InodeId log) override;
   absl::StatusOr<bool> AwaitDelivery(InodeId log) override;
+  Duration LastDataReceived() override { return components_.chunks().LastDataReceived(); }
   std::optional<FileStatus> AllButSize(InodeId node) const override {
     return cluster_->AllButSize(node);
   }

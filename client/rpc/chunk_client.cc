@@ -87,6 +87,12 @@ class LinkChunkClient final : public ChunkClient {
     const Peer& peer = To(address);
     return std::max(peer.link->last_received(), peer.long_link->last_received());
   }
+  Duration LastDataReceived() const override {
+    absl::MutexLock lock(&mutex_);
+    Duration last{};
+    for (const auto& [address, peer] : peers_) last = std::max(last, peer->long_link->last_bytes());
+    return last;
+  }
   void CancelIfIdleSince(const std::string& address, Duration since) override {
     const Peer& peer = To(address);
     if (peer.link->last_received() <= since) peer.long_link->CloseIfIdleSince(since);

@@ -77,6 +77,8 @@ class ChunkClient {
   // Returns when bytes last arrived from that server, even as part of a large response; zero if
   // never.
   virtual Duration LastReceivedFrom(const std::string& /*address*/) { return Duration::zero(); }
+  // Returns when bytes of a large response last arrived from any server, or zero.
+  virtual Duration LastDataReceived() const { return Duration::zero(); }
   // Cancels the large responses pending from this server, if nothing has arrived from it since
   // `since`. This closes their connection, and their callers get UNREACHABLE.
   virtual void CancelIfIdleSince(const std::string& /*address*/, Duration /*since*/) {}

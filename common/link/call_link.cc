@@ -63,7 +63,7 @@ class BasicCallLink<Calls>::Stream final : public FrameLink::Owner,
     owner_->OnAnswer({std::move(header), frame.payload});
     return absl::OkStatus();
   }
-  void OnBytes() override { owner_->last_received_.store(owner_->clock_.Monotonic()); }
+  void OnBytes() override { owner_->last_bytes_.store(owner_->clock_.Monotonic()); }
   void OnWritten() override {
     calls_.Written();
     WriteNext();
@@ -91,7 +91,7 @@ void BasicCallLink<Calls>::Call(typename Calls::Call call, Duration deadline, Do
         stream_ = std::make_shared<Stream>(this->shared_from_this(),
                                            FrameLink::To(threads_, address_, Calls::kKind),
                                            cluster_uuid_);
-        last_received_.store(clock_.Monotonic());
+        connected_at_.store(clock_.Monotonic());
         begin = true;
       }
       stream = stream_;

@@ -213,7 +213,9 @@ class BasicCallLink : public std::enable_shared_from_this<BasicCallLink<Calls>> 
   void Call(typename Calls::Call call, Duration deadline, Done done);
   // Returns when bytes were last received, even a partial response, or when the connection was
   // started if that is later. Returns zero before the first connection.
-  Duration last_received() const { return last_received_.load(); }
+  Duration last_received() const { return std::max(last_bytes_.load(), connected_at_.load()); }
+  // The same, without regard to new connections.
+  Duration last_bytes() const { return last_bytes_.load(); }
   // Returns the incarnation of the master on the current connection, or 0 if it has not reported
   // one.
   uint64_t incarnation() const { return incarnation_.load(); }
@@ -252,7 +254,7 @@ class BasicCallLink : public std::enable_shared_from_this<BasicCallLink<Calls>> 
   const std::string address_;
   const uint64_t origin_;
   typename Calls::Invalidations invalidations_;
-  std::atomic<Duration> last_received_{Duration::zero()};
+  std::atomic<Duration> last_bytes_{Duration::zero()}, connected_at_{Duration::zero()};
   std::atomic<uint64_t> incarnation_{0};
   std::atomic<bool> is_authenticated_{false};
 

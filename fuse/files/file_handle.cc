@@ -296,12 +296,22 @@ void FileHandle::QueuePlan(WriteCore::Plan& plan, WriteContext context, PendingW
     write_state.early_ack.OnQueued(write_state.Now());
     context.is_unlocked = !has_locked_;
     context.is_awaited = true;
+    // Both callbacks run in the order of the client's completions.
+    const auto waiting = std::make_shared<std::optional<PendingWrite>>(std::exchange(write, {}));
+    // A buffered append waits only to report an error early. If it failed although its record stays
+    // queued, a program that keeps its buffer after an error would write the same lines again.
+    if (!(*waiting)->mode.durable && !plan.expected)
+      context.on_kept = [state = state_, waiting] {
+        state->EndWrite(*std::exchange(*waiting, {}), absl::OkStatus(), absl::OkStatus());
+      };
     queue_->Queue(record, plan.expected, context,
-                  [state = state_,
-                   write = std::exchange(write, {})](const absl::StatusOr<FileOffset>& at) mutable {
+                  [state = state_, waiting](const absl::StatusOr<FileOffset>& at) {
                     state->write_state->early_ack.OnCompleted(at.status(),
                                                               state->write_state->Now());
-                    state->EndWrite(std::move(write), at.status(), absl::OkStatus());
+                    if (*waiting)
+                      state->EndWrite(*std::exchange(*waiting, {}), at.status(), absl::OkStatus());
+                    else if (IsLost(at.status()))
+                      state->Lose(at.status());
                   });
     file_->FlushAsync([] {});  // the writer is waiting, so skip the batching delay
   } else {

@@ -146,9 +146,10 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   void SetLastWriter(pid_t thread) { last_writer_.store(thread, std::memory_order_relaxed); }
   pid_t last_writer() const { return last_writer_.load(std::memory_order_relaxed); }
 
-  // False while the last request was for read(2) or a mapping (fuse/ops/page_fills.h).
-  void SetMayCopy(bool may_copy) { may_copy_ = may_copy; }
-  bool may_copy() const { return may_copy_; }
+  // Whether the handle's last read request was a copy that was refused (fuse/ops/page_fills.h).
+  void SetTriesToCopy(bool tries) { tries_to_copy_ = tries; }
+  bool tries_to_copy() const { return tries_to_copy_; }
+  bool has_grown_since_open() const { return write_state().kernel_size() > size_at_open_; }
   InodeWriteState& write_state() const;
 
   // --- Locks ---------------------------------------------------------------
@@ -228,7 +229,8 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   std::atomic<bool> closed_ = false;  // a descriptor was closed since the last write
   std::atomic<bool> keeps_size_uncached_ = false;
   std::atomic<bool> has_locked_ = false;
-  std::atomic<bool> may_copy_ = access_ == WriteAccess::kNone;
+  std::atomic<bool> tries_to_copy_ = false;
+  const uint64_t size_at_open_ = write_state().kernel_size();
   std::atomic<uint64_t> synced_line_ = 0;  // changes only under `order_`
   const std::shared_ptr<LockUser> lock_user_;
   mutable absl::Mutex locks_mutex_;

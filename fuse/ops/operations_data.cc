@@ -74,7 +74,7 @@ absl::StatusOr<std::shared_ptr<File>> PrepareRead(fuse_req_t request, InodeId no
 
 // Serves a request to fill the page cache.
 void FillPages(fuse_req_t request, InodeId node, const std::shared_ptr<FileHandle>& handle,
-               uint64_t offset, size_t size, int open_flags) {
+               uint64_t offset, size_t size) {
   MountState& state = StateOf(request);
   ServeFill(request, handle, offset, size, [&]() -> absl::StatusOr<Buffer> {
     if (const std::optional<uint64_t> final_size = handle->cached_size()) {
@@ -82,8 +82,7 @@ void FillPages(fuse_req_t request, InodeId node, const std::shared_ptr<FileHandl
         return MakeError(v1::INPUT_OUTPUT, "the size of a sealed file changed");
       return ReadForPageCache(handle->file(), *final_size, offset, size);
     }
-    if (!IsOpenForExec(open_flags))
-      APPENDFS_RETURN_IF_ERROR(CheckNoCopyCanFindPages(state, handle->node()));
+    APPENDFS_RETURN_IF_ERROR(CheckNoCopyCanFindPages(state, handle->node()));
     APPENDFS_ASSIGN_OR_RETURN(const auto file, PrepareRead(request, node, handle, offset + size));
     APPENDFS_ASSIGN_OR_RETURN(
         Buffer bytes, ReadToEndForPageCache(*file, offset, size, !IsBlockedByQuota(state, node)));
@@ -106,14 +105,13 @@ void Read(fuse_req_t request, fuse_ino_t node, size_t size, off_t offset, fuse_f
   MountState& state = StateOf(request);
   const InodeId inode = state.inodes.ToInode(node), id = state.inodes.ToId(node);
   const auto begin = static_cast<uint64_t>(offset);
-  if (handle->cached_size()) return FillPages(request, id, handle, begin, size, info->flags);
+  if (handle->cached_size()) return FillPages(request, id, handle, begin, size);
   // Only the kernel's own requests for pages have no lock owner.
   if (info->lock_owner == 0) {
     const absl::Status may = CheckIsForMapping(*handle, info->flags);
-    return may.ok() ? FillPages(request, id, handle, begin, size, info->flags)
-                    : ReplyStatus(request, may);
+    return may.ok() ? FillPages(request, id, handle, begin, size) : ReplyStatus(request, may);
   }
-  handle->SetMayCopy(false);
+  handle->SetTriesToCopy(false);
   const auto read = [&]() -> absl::StatusOr<Buffer> {
     const bool is_blocked = IsBlockedByQuota(state, id);
     if (is_blocked && IsProvisional(state.offline->RealInodeOr(id))) return Buffer();

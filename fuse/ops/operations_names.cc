@@ -178,6 +178,9 @@ void Rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t 
   const OutageGuard guard(request);
   guard.LimitWaitOfRotation();
   QueueSyncedLinesOfCaller(state);
+  // A program may rename a file into place before it closes it. The kernel has just looked it up.
+  if (const absl::StatusOr<FileStatus> moved = state.client.Lookup(from, name); moved.ok())
+    QueueRemainders(state, moved->inode, LineOccasion::kLook);
   absl::Status renamed = guard.CheckRename(from, name, to, new_name, exchange);
   if (renamed.ok())
     renamed =

@@ -1,5 +1,6 @@
 #include "fuse/ops/page_fills.h"
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <utility>
@@ -21,19 +22,22 @@ absl::Status SlowFillError() {
   return WithErrnoOf(v1::INPUT_OUTPUT, MakeError(v1::INTERRUPTED, "the cluster is not responding"));
 }
 
-// Interrupts `read` after kBriefWait, or if `may_go_on` then allows it, after kMaxLockedWait.
+// Fires `limit` unless its read has ended, or `may_go_on` allows another kBriefWait.
+void CheckLater(Executor& timers, std::weak_ptr<Interruption> limit,
+                std::function<bool()> may_go_on) {
+  timers.PostAfter(kBriefWait,
+                   [&timers, limit = std::move(limit), may_go_on = std::move(may_go_on)]() mutable {
+                     const std::shared_ptr<Interruption> running = limit.lock();
+                     if (running == nullptr) return;
+                     if (!may_go_on()) return running->Fire(SlowFillError());
+                     CheckLater(timers, std::move(limit), std::move(may_go_on));
+                   });
+}
+
 absl::StatusOr<Buffer> ReadWithinLimit(MountState& state, std::function<bool()> may_go_on,
                                        absl::FunctionRef<absl::StatusOr<Buffer>()> read) {
   const auto limit = std::make_shared<Interruption>();
-  const auto expire = [running = std::weak_ptr(limit)] {
-    if (const std::shared_ptr<Interruption> one = running.lock()) one->Fire(SlowFillError());
-  };
-  state.call_timers->PostAfter(
-      kBriefWait, [&timers = *state.call_timers, expire, may_go_on = std::move(may_go_on),
-                   running = std::weak_ptr(limit)] {
-        if (running.expired() || !may_go_on()) return expire();
-        timers.PostAfter(OutageGuard::kMaxLockedWait - kBriefWait, expire);
-      });
+  CheckLater(*state.call_timers, limit, std::move(may_go_on));
   // A caught signal must not end the fill, because a mapping would turn that into SIGBUS.
   const OnInterruption forward([limit, call = CallScope::Current()] {
     if (GetCallerSignalState(call->caller) != CallerSignalState::kSignaled)
@@ -65,10 +69,14 @@ void ServeFill(fuse_req_t request, const std::shared_ptr<FileHandle>& handle, ui
   std::atomic<int>& stalled_fills = handle->write_state().stalled_fills;
   if (stalled_fills > 0) return ReplyRead(request, SlowFillError());
   ++state.running_fills;
-  const auto may_go_on = [&state, node = handle->node()] {
-    return !state.inodes.HasWriter(node) && state.running_fills <= kMaxLongFills;
-  };
   const Duration begun = state.clock.Monotonic();
+  const auto may_go_on = [&state, begun, node = handle->node()] {
+    const Duration progressed =
+        std::max(begun, state.logs == nullptr ? begun : state.logs->LastDataReceived());
+    const Duration limit =
+        state.running_fills > kMaxLongFills ? kBriefWait : OutageGuard::kMaxLockedWait;
+    return !state.inodes.HasWriter(node) && state.clock.Monotonic() - progressed < limit;
+  };
   const absl::StatusOr<Buffer> bytes = ReadWithinLimit(state, may_go_on, read);
   const bool stays = !bytes.ok() && state.clock.Monotonic() - begun >= kBriefWait &&
                      state.running_fills <= kMaxLongFills;
@@ -99,18 +107,15 @@ bool CanFillPromptly(MountState& state, const FileHandle& handle, uint64_t final
 
 absl::Status CheckIsForMapping(FileHandle& handle, int open_flags) {
   const bool may_be_copy = !IsOpenForExec(open_flags) && CurrentCaller().MayBeCopying();
-  handle.SetMayCopy(may_be_copy);
+  handle.SetTriesToCopy(may_be_copy);
   return may_be_copy ? GrowingFileError() : absl::OkStatus();
 }
 
 absl::Status CheckNoCopyCanFindPages(MountState& state, InodeId node) {
-  const auto may_copy = [node](const FileHandle& one) {
-    return one.node() == node && one.may_copy();
+  const auto is_at_risk = [node](const FileHandle& one) {
+    return one.node() == node && one.tries_to_copy() && one.has_grown_since_open();
   };
-  if (state.HandlesOf(node, may_copy).empty()) return absl::OkStatus();
-  if (state.inodes.HasWriter(node)) return GrowingFileError();
-  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, state.Stat(node));
-  return status.growing ? GrowingFileError() : absl::OkStatus();
+  return state.HandlesOf(node, is_at_risk).empty() ? absl::OkStatus() : GrowingFileError();
 }
 
 }  // namespace appendfs::fuse

@@ -25,8 +25,8 @@ bool CanFillPromptly(MountState& state, const FileHandle& handle, uint64_t final
 // zeros, and copies those if the size rises at that moment. The refusal cannot wait for the last
 // page, because cat and cp fall back to read(2) only if their first call fails.
 absl::Status CheckIsForMapping(FileHandle& handle, int open_flags);
-// Refuses a fill for a mapping of a live log while another handle may be about to copy it, because
-// that copy would find the pages without a request. A later open drops them again.
+// Refuses a fill for a mapping while another handle keeps trying to copy a file that is growing,
+// because its next attempt would find the pages without a request.
 absl::Status CheckNoCopyCanFindPages(MountState& state, InodeId node);
 
 }  // namespace appendfs::fuse

@@ -13,6 +13,7 @@
 
 #include "client/appendfs.h"
 #include "client/change_watcher.h"
+#include "client/queued_file.h"
 #include "common/interruption.h"
 #include "common/str_cat.h"
 #include "tests/client/fake_file_locks.h"
@@ -66,17 +67,15 @@ class FakeClient : public Client {
     bool is_retained = false;  // under retention, so it cannot be removed
   };
 
-  class FakeFile : public File {
+  class FakeFile : public QueuedFile {
    public:
     FakeFile(FakeClient& client, InodeId inode) : client_(client), inode_(inode) {}
     InodeId inode() const override { return inode_; }
-    void AppendAsync(std::string_view record, Appended done) override {
-      std::move(done)(Append(record));
-    }
-    void AppendAtAsync(FileOffset expected, std::string_view record, Appended done) override {
-      if (expected.bytes() != node().bytes.size())
+    void Queue(std::string_view record, std::optional<FileOffset> expected, const WriteContext&,
+               Appended done) override {
+      if (expected && expected->bytes() != node().bytes.size())
         return std::move(done)(MakeError(v1::EOF_MISMATCH, "not the end"));
-      AppendAsync(record, std::move(done));
+      std::move(done)(Append(record));
     }
     void FlushAsync(absl::AnyInvocable<void() &&> done) override { std::move(done)(); }
     absl::StatusOr<FileOffset> Append(std::string_view record) override {

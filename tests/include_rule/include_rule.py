@@ -114,6 +114,7 @@ ADAPTERS = {
             "fuse/ops/open_node.*",
             "fuse/ops/operations*",
             "fuse/ops/outage_guard.*",
+            "fuse/ops/page_fills.*",
             "fuse/ops/reply.*",
             "fuse/daemon/session.*",
         ],

@@ -41,6 +41,7 @@ def publish_token(cluster: Cluster, directory: Path, *options: str) -> str:
 
 
 def assert_guests_are_safe(cluster: Cluster) -> None:
+    cluster.wait_healthy()  # a new cluster is in safe mode, which the exit code reports
     assert "unsafe-guests" not in cluster.cli("admin", "status", "--json").stdout
 
 

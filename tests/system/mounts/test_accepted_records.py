@@ -5,6 +5,7 @@ import errno
 import os
 import signal
 import subprocess
+import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -12,7 +13,7 @@ import pytest
 
 from cluster import APPENDFS, PATIENCE, STAGE, Cluster, environment
 from harness.here import Here
-from harness.logs import APPEND
+from harness.logs import APPEND, append_synced, opened, write_synced
 from harness.processes import paused
 from tools import daemon, fails_with, wait_until
 
@@ -48,8 +49,6 @@ def test_lines_of_a_closed_file_outlast_the_timeout(here: Here, restarts: bool) 
             with fails_with(errno.EIO):
                 os.fsync(log)
             with fails_with(errno.EIO):
-                os.write(log, b"timed out\n")
-            with fails_with(errno.EIO):
                 os.close(log)
             if restarts:
                 cluster.cli("mount-restart", point)
@@ -68,23 +67,41 @@ def test_fsync_succeeds_once_the_late_lines_are_stored(here: Here) -> None:
         os.close(log)
 
 
+def test_program_that_repeats_failed_writes_stores_each_line_once(here: Here) -> None:
+    """As Python's BufferedWriter and Java's BufferedOutputStream do."""
+    lines = [b"%d\n" % number for number in range(8)]
+    with here.cluster.mounted("timeout=1s", here.name) as point, opened(point / "log") as log:
+        write_synced(log, lines[0])
+        rest = lines[1:]
+        with here.cluster.servers_paused("chunkserver"):
+            os.close(os.dup(log))  # the next write waits for its record
+            for _ in range(5):
+                with contextlib.suppress(OSError):
+                    os.write(log, rest[0])
+                    del rest[0]
+        wait_until(lambda: os.fsync(log) or True)
+        write_synced(log, b"".join(rest))
+    assert (here.m / "log").read_bytes() == b"".join(lines)
+
+
 def test_follower_outlasts_the_timeout_beside_queued_lines(here: Here, tmp_path: Path) -> None:
     seen = tmp_path / "seen"
     (here.m / "log").write_text("first\n")
     with here.cluster.mounted("timeout=1s", here.name) as point, seen.open("w") as output, daemon(
         "tail", "-f", "---disable-inotify", "-s", "0.1", point / "log", stdout=output
     ) as tail:
-        def has_polled_long_enough() -> bool:
-            calls = here.cluster.json("mount-stats", point)["calls"]
-            return bool(seen.read_text()) and calls["getattr"]["count"] > 15
-
-        wait_until(has_polled_long_enough)
+        # A reader counts as a follower once it polls a file that it has had open for 0.5 s.
+        wait_until(seen.read_text)
+        follows_at = time.monotonic() + 0.5
+        wait_until(lambda: time.monotonic() > follows_at)
+        append_synced(here.m / "log", b"second\n")
+        wait_until(lambda: seen.read_text().endswith("second\n"))
         with outage_with_accepted_line(here.cluster, point / "log") as log:
             for _ in range(3):
                 with fails_with(errno.EIO):
                     os.fsync(log)
         os.close(log)
-        wait_until(lambda: seen.read_text().endswith("sent\naccepted\n") or tail.poll())
+        wait_until(lambda: seen.read_text().endswith("sent\naccepted\n") or tail.poll() is not None)
         assert tail.poll() is None and seen.read_text() == (here.m / "log").read_text()
 
 

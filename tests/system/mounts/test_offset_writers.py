@@ -59,6 +59,13 @@ def test_writer_finds_its_unfinished_line_by_name(here: Here) -> None:
         assert (here.m / "state.json").read_bytes() == b"{}"
 
 
+def test_file_that_is_renamed_before_its_close_has_all_its_bytes(here: Here) -> None:
+    with opened(here.m / "state.new", REDIRECT) as file:
+        os.write(file, b"{}")
+        (here.m / "state.new").rename(here.m / "state.json")
+        assert run("cat", here.m / "state.json").stdout == "{}"
+
+
 @pytest.mark.parametrize("is_noticed", [False, True])
 def test_holes_survive_a_rotation(here: Here, is_noticed: bool) -> None:
     with opened(here.m / "log", REDIRECT) as log:

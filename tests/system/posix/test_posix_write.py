@@ -242,6 +242,14 @@ def test_bytes_go_into_pipes_and_sockets(here):
     os.close(writer)
 
 
+@call("copy_file_range")
+def test_no_copy_file_range_of_a_file_that_can_grow(here):
+    (here.m / "from").write_bytes(b"x" * 50_000)
+    with opened(here.m / "from", os.O_RDONLY) as source, opened(here.m / "to", NEW) as target:
+        with fails_with(errno.EINVAL):
+            os.copy_file_range(source, target, 1000)
+
+
 @call("sendfile, splice from a file")
 def test_no_copy_of_a_file_that_can_grow(here, tmp_path):
     (here.m / "f").write_bytes(b"x" * 50_000)

@@ -124,15 +124,23 @@ def test_sendfile_is_refused_until_the_log_is_rotated(here: Here, log: Path) -> 
         assert send(reader) == LINE
 
 
-@pytest.mark.parametrize("has_tried", [False, True])
-def test_sendfile_finds_no_page_of_a_mapping(log: Path, has_tried: bool) -> None:
-    append_synced(log, LINE)
-    with held_reader("map", log) as mapper, opened(log, os.O_RDONLY) as reader:
-        if has_tried:
-            with fails_with(errno.EINVAL):
-                send(reader)
-        mapper.start()
-        mapper.process.wait(PATIENCE)
+def test_mapping_works_beside_readers_that_have_not_read(log: Path, tmp_path: Path) -> None:
+    with opened(log) as writer, opened(log, os.O_RDONLY):
+        write_synced(writer, LINE)
+        with held_reader("map", log, output=tmp_path / "copy") as mapper:
+            mapper.start()
+            assert mapper.process.wait(PATIENCE) == 0
+    assert (tmp_path / "copy").read_bytes() == LINE
+
+
+def test_repeated_sendfile_finds_no_page_of_a_mapping(log: Path) -> None:
+    with opened(log) as writer, opened(log, os.O_RDONLY) as reader:
+        write_synced(writer, LINE)
+        with fails_with(errno.EINVAL):
+            send(reader)
+        with held_reader("map", log) as mapper:
+            mapper.start()
+            mapper.process.wait(PATIENCE)
         with fails_with(errno.EINVAL):
             send(reader)
         assert os.read(reader, 100) == LINE

@@ -10,13 +10,15 @@ from pathlib import Path
 
 import pytest
 
-from cluster import PATIENCE
+from chaos import network
+from cluster import PATIENCE, Cluster
+from explore.habits.link import in_namespace, running_link
 from harness.held_readers import HeldReader, held_reader
 from harness.here import Here
 from harness.logs import append_synced, opened
 from harness.offline_host import OfflineHost, logger_host
 from harness.outages import outage
-from tools import daemon, run, wait_until
+from tools import bash, daemon, run, wait_until
 
 LINE = b"a line\n"
 TEXT = LINE * 500_000
@@ -150,3 +152,21 @@ def test_waiting_reads_do_not_keep_a_closed_file_locked(here: Here) -> None:
                 pool.submit(os.pread, sealed, 1, (4 << 20) + (number << 18))
             await_reads(here, point, 32)
         run("flock", "--timeout", PROMPT_SECONDS, here.m2 / "lock", "true")
+
+
+@pytest.mark.slow
+def test_slow_link_is_no_outage(tmp_path: Path) -> None:
+    """A fill waits behind the mount's own read-ahead, here for longer than its limit."""
+    if missing := network.available():
+        pytest.skip(missing)
+    text = LINE * 1_000_000
+    with running_link() as link, contextlib.closing(Cluster(mounts=1)) as cluster, \
+            contextlib.ExitStack() as stack:
+        (cluster.m / "sealed").write_bytes(text)
+        cluster.cli("seal", "/sealed")
+        with in_namespace(link.host_namespace):
+            point = stack.enter_context(cluster.mounted())
+        bash("ip link set tun0 mtu 1500")
+        bash("tc qdisc add dev tun0 root tbf rate 2mbit burst 32k latency 100ms")
+        run("cp", point / "sealed", tmp_path / "copy", timeout=2 * PATIENCE)
+    assert (tmp_path / "copy").read_bytes() == text
