@@ -2,6 +2,7 @@
 
 import ctypes
 import errno
+import json
 import os
 import shutil
 import signal
@@ -199,7 +200,10 @@ class World:
         ):
             if feature not in self.features:
                 continue
-            for entry in self.cluster.json(kind, check=False)["directories"]:
+            listing = self.cluster.cli(kind, "--json", check=False)
+            if not listing.stdout:  # the oracle allows that only during a fault
+                raise OSError(errno.EIO, f"appendfs {kind}: {listing.stderr.strip()}")
+            for entry in json.loads(listing.stdout)["directories"]:
                 limits = tuple(int(entry[name]) for name in fields)
                 rules[kind, entry["path"].removeprefix(self.path(""))] = limits * any(limits)
         return rules

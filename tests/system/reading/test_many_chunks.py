@@ -20,9 +20,10 @@ def test_a_file_of_many_pages_is_complete_for_every_reader(
 ) -> None:
     cluster = make_cluster(mounts=2, chunk_bytes=CHUNK_BYTES, closed=False)
     lines = [(b"line %d " % i).ljust(CHUNK_BYTES - 1, b"x") + b"\n" for i in range(CHUNKS)]
-    with open(cluster.m / "log", "ab", buffering=0) as log:
+    # With chunks this small, `lines` would cut each write short to keep room for a held line.
+    with cluster.mounted("nolines") as point, open(point / "log", "ab", buffering=0) as log:
         for line in lines:
-            log.write(line)
+            assert log.write(line) == len(line)
     with open(cluster.m2 / "log", "ab", buffering=0) as appending:
         appending.write(b"line at the end\n")
         content = b"".join(lines) + b"line at the end\n"
