@@ -7,6 +7,7 @@
 
 #include "absl/strings/cord.h"
 #include "common/escape.h"
+#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "common/utf8.h"
 
@@ -203,6 +204,7 @@ v1::Error ToProto(const absl::Status& status) {
 absl::Status FromProto(const v1::Error& error) {
   Reason reason = error.reason();
   if (reason == v1::REASON_UNSPECIFIED) reason = v1::INPUT_OUTPUT;
+  if (reason == v1::VERSION_MISMATCH) return ExplainVersionRefusal(error.message());
   absl::Status status = MakeError(reason, error.message());
   if (error.detail() == v1::Error::DETAIL_UNSPECIFIED && error.paths().empty() &&
       error.cluster_uuid().empty())

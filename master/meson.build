@@ -122,6 +122,7 @@ master_auth_sources = files(
 # Background jobs of the leader, and runtime settings.
 master_jobs_sources = files(
   'jobs/catalogue.cc',
+  'jobs/cluster_version.cc',
   'jobs/dedup_trimmer.cc',
   'jobs/job_runner.cc',
   'jobs/policy_feed.cc',

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
 #include "cli/admin/archive_verbs.h"
 #include "cli/admin/disk_json.h"
 #include "cli/admin/masters_list.h"
@@ -17,18 +18,6 @@
 
 namespace appendfs::cli {
 namespace {
-
-struct SpaceForFiles {
-  uint64_t total = 0, available = 0;
-};
-
-// Returns what `df` shows. An older master divides the raw space by the number of replicas.
-SpaceForFiles UsableSpaceOf(const v1::GetStatusResponse& status) {
-  if (status.has_usable_capacity_bytes())
-    return {status.usable_capacity_bytes(), status.usable_available_bytes()};
-  return {status.capacity_bytes() / kReplicationFactor,
-          status.available_bytes() / kReplicationFactor};
-}
 
 // Only a leader can report problems, but every master knows which of its peers are refused.
 absl::Status ExplainMissingLeader(const MasterAdminClient& master, const absl::Status& error) {
@@ -74,7 +63,6 @@ Json ToJson(const v1::Problem& problem) {
   return {{"kind", problem.kind()},
           {"severity", severity == v1::Problem::CRITICAL   ? "critical"
                        : severity == v1::Problem::DEGRADED ? "degraded"
-                       : problem.kind() == "unknown"       ? "unknown"
                                                            : "notice"},
           {"server_id", problem.server_id() != 0 ? Json(problem.server_id()) : Json()},
           {"text", problem.text()},
@@ -111,8 +99,8 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
             {"misplaced_chunks", status.misplaced_chunks()},
             {"capacity_bytes", status.capacity_bytes()},
             {"available_bytes", status.available_bytes()},
-            {"usable_capacity_bytes", UsableSpaceOf(status).total},
-            {"usable_available_bytes", UsableSpaceOf(status).available},
+            {"usable_capacity_bytes", status.usable_capacity_bytes()},
+            {"usable_available_bytes", status.usable_available_bytes()},
             {"compressed_bytes", status.compressed_bytes()},
             {"plain_bytes", status.plain_bytes()},
             {"closed", status.closed()},
@@ -124,11 +112,17 @@ Json ToJson(const v1::GetStatusResponse& status, std::string_view typed) {
                                 {"masters", count.masters()},
                                 {"chunkservers", count.chunkservers()},
                                 {"clients", count.clients()}});
+  const v1::ClusterVersion& version = status.cluster_version();
+  json["cluster_version"] = !status.has_cluster_version()
+                                ? Json()
+                                : Json{{"current", version.current()},
+                                       {"available", version.available()},
+                                       {"held_back_by", version.held_back_by()}};
   json["slow_servers"] = Json::array();
   for (const v1::ServerAddress& server : status.slow_servers())
     json["slow_servers"].push_back(
         {{"server_id", server.server_id()}, {"address", server.address()}});
-  json["copysets"] = status.has_copysets() ? ToJson(status.copysets()) : Json();
+  json["copysets"] = ToJson(status.copysets());
   const v1::ExpiryStatus& expiry = status.expiry();
   json["expiry"] = {{"rules", expiry.rules()},
                     {"blocked_rules", expiry.blocked_rules()},
@@ -228,8 +222,8 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
     line("", StrCat("  $ ", problem.command()));
   }
   line("servers", StrCat(status.servers_alive(), " of ", status.servers_known(), " alive"));
-  const SpaceForFiles space = UsableSpaceOf(status);
-  line("space", StrCat(BytesWithUnit(space.available), " of ", BytesWithUnit(space.total),
+  line("space", StrCat(BytesWithUnit(status.usable_available_bytes()), " of ",
+                       BytesWithUnit(status.usable_capacity_bytes()),
                        " free for files (raw: ", BytesWithUnit(status.available_bytes()), " of ",
                        BytesWithUnit(status.capacity_bytes()), ")"));
   if (status.plain_bytes() > 0)
@@ -278,6 +272,10 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
                   ", ", Counted(count.chunkservers(), "chunkserver"), ", ",
                   Counted(count.clients(), "client")));
   }
+  if (const v1::ClusterVersion& version = status.cluster_version(); version.held_back_by_size())
+    line("upgrade", StrCat("the cluster version stays at ", version.current(), " until these run ",
+                           "the leader's release, or are removed: ",
+                           PrintableName(absl::StrJoin(version.held_back_by(), ", "))));
   // A cluster that never used authentication has no identities.
   if (status.identities() > 0)
     line("access",

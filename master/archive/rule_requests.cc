@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string>
 
-#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/chunks/cluster/locations.h"
 #include "master/state/archive_rules.h"
@@ -14,7 +13,6 @@
 namespace appendfs {
 
 absl::StatusOr<v1::SetArchiveRuleOp> PlanArchiveRule(const KeyValueReader& tables,
-                                                     const KnownMasters& masters,
                                                      const v1::SetArchiveRuleRequest& request) {
   APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePath(tables, request.path()));
   APPENDFS_RETURN_IF_ERROR(GetDirectory(tables, inode).status());
@@ -27,9 +25,6 @@ absl::StatusOr<v1::SetArchiveRuleOp> PlanArchiveRule(const KeyValueReader& table
       return MakeError(v1::NO_ENTRY, "the directory has no archive rule of its own");
     return op;
   }
-  APPENDFS_ASSIGN_OR_RETURN(const bool has_data, MayHaveArchivedData(tables));
-  if (!has_data)
-    APPENDFS_RETURN_IF_ERROR(CheckAllSupport(masters, kProtocolWithArchive, "archive rules"));
   v1::ArchiveRule& rule = *op.mutable_rule();
   if (request.exempt())
     rule.set_exempt(true);

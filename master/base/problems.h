@@ -76,8 +76,6 @@ inline constexpr Kind kUnsafeGuests{"unsafe-guests", kNotice, "admin identities"
 inline constexpr Kind kQuotaUsedUp{"quota-used-up", kDegraded, "quota ls"};
 inline constexpr Kind kSpoolsStuck{"spools-stuck", kDegraded, "admin sessions --undelivered"};
 inline constexpr Kind kSpoolsSilent{"spools-silent", kDegraded, "admin sessions --undelivered"};
-inline constexpr Kind kDormantSpoolsOff{"dormant-spools-off", kDegraded,
-                                        "admin config get dormant-spools"};
 inline constexpr Kind kExpiry{"expiry", kDegraded, "expire"};
 inline constexpr Kind kRotation{"rotation", kDegraded, "rotate"};
 inline constexpr Kind kArchive{"archive", kDegraded, "archive status"};

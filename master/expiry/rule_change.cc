@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "common/protocol.h"
 #include "master/expiry/rule_scan.h"
 #include "master/state/ops/trash_table.h"
 #include "master/state/paths.h"
@@ -83,13 +82,11 @@ absl::Status AddPlan(const KeyValueReader& tables, const ExpiryPlan& plan,
 }  // namespace
 
 absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
-    const std::shared_ptr<const KeyValueReader>& tables, const KnownMasters& masters,
-    const v1::SetExpiryRequest& request, ExpiryScan::Options options,
-    const std::function<bool()>& is_cancelled) {
+    const std::shared_ptr<const KeyValueReader>& tables, const v1::SetExpiryRequest& request,
+    ExpiryScan::Options options, const std::function<bool()>& is_cancelled) {
   APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePath(*tables, request.path()));
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(*tables, inode));
   APPENDFS_ASSIGN_OR_RETURN(const auto before, OwnExpiryRule(*tables, directory));
-  APPENDFS_ASSIGN_OR_RETURN(const bool in_use, MayHaveExpiryRules(*tables));
   ExpiryRuleChange change;
   change.op.set_inode(inode.value());
   if (request.lift()) {
@@ -106,10 +103,6 @@ absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
       return MakeError(v1::INVALID,
                        "the rule would have no limit: give --after or --above, remove the rule "
                        "with --lift, or exempt the directory with --never");
-    if (!in_use && !request.dry_run())
-      APPENDFS_RETURN_IF_ERROR(CheckAllSupport(masters, kProtocolWithExpiry, "expiry"));
-    if (request.each_bytes() != 0 && !request.dry_run())
-      APPENDFS_RETURN_IF_ERROR(CheckAllSupport(masters, kProtocolWithHostRules, "--each"));
     rules = {{inode, change.op.rule()}};
   }
   options.is_preview = true;

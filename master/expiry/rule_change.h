@@ -4,7 +4,6 @@
 #include <memory>
 
 #include "common/status.h"
-#include "master/base/known_masters.h"
 #include "master/expiry/expiry_scan.h"
 #include "proto/expiry.pb.h"
 #include "proto/meta_log.pb.h"
@@ -20,9 +19,8 @@ struct ExpiryRuleChange {
 // Validates the request and scans the directory, which blocks until the scan is complete or
 // `is_cancelled` returns true. Errors: see SetExpiry in proto/expiry.proto.
 absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
-    const std::shared_ptr<const KeyValueReader>& tables, const KnownMasters& masters,
-    const v1::SetExpiryRequest& request, ExpiryScan::Options options,
-    const std::function<bool()>& is_cancelled);
+    const std::shared_ptr<const KeyValueReader>& tables, const v1::SetExpiryRequest& request,
+    ExpiryScan::Options options, const std::function<bool()>& is_cancelled);
 
 // Fails if a quota of `max_bytes` would lower the directory's expiry limit so far that files are
 // removed. Blocks like PlanExpiryRuleChange. The operation checks this too, but only with the

@@ -35,8 +35,6 @@ constexpr SettingSpec kSettings[] = {
      "Allowed difference in disk usage between two chunkservers"},
     {"compress", Setting::WORD, Home::kMaster, 0, 1, 0,
      "Whether files at rest are compressed, unless their directory has its own setting", kOffOrOn},
-    {"dormant-spools", Setting::WORD, Home::kMaster, 0, 1, 0,
-     "Whether the deduplication state of silent hosts is kept out of new chunks", kOffOrOn},
     {"keep-merged", Setting::MILLISECONDS, Home::kMaster, 15 * kOneSecond, 366 * kDay, 7 * kDay,
      "How long small chunks stay on disk after a merge, so that older backups can be restored"},
     {"key-period", Setting::MILLISECONDS, Home::kMaster, 5 * kOneSecond, 3650 * kDay, 30 * kDay,

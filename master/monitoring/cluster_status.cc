@@ -14,6 +14,7 @@
 #include "master/auth/identities.h"
 #include "master/base/problems.h"
 #include "master/expiry/expiry_monitor.h"
+#include "master/jobs/cluster_version.h"
 #include "master/monitoring/configuration_health.h"
 #include "master/monitoring/masters_health.h"
 #include "master/monitoring/quota_health.h"
@@ -163,6 +164,9 @@ absl::StatusOr<v1::GetStatusResponse> ClusterStatus(const LeaderContext& context
   for (v1::Problem& problem : FindDomainDisagreements(servers))
     *status.add_problems() = std::move(problem);
   AddVersions(context, servers, status);
+  APPENDFS_ASSIGN_OR_RETURN(
+      *status.mutable_cluster_version(),
+      FindClusterVersion(*context.log.Snapshot(), context.masters.List(), servers));
   APPENDFS_RETURN_IF_ERROR(AddSecurity(context, status));
   AddQuotaProblems(*context.log.Snapshot(), QuotaLimit::kBytes, context.chunks.QuotasWithRefusals(),
                    status);
@@ -170,7 +174,7 @@ absl::StatusOr<v1::GetStatusResponse> ClusterStatus(const LeaderContext& context
     AddQuotaProblems(*context.log.Snapshot(), QuotaLimit::kFiles,
                      context.activity->QuotasRefusingFiles(), status);
   *status.mutable_spools() = context.sessions.SummarizeSpools();
-  AddSpoolProblems(*context.log.Snapshot(), status);
+  AddSpoolProblems(status);
   if (context.expiry) APPENDFS_RETURN_IF_ERROR(context.expiry->FillStatus(status));
   if (context.rotation) APPENDFS_RETURN_IF_ERROR(context.rotation->FillStatus(status));
   if (context.archiver) APPENDFS_RETURN_IF_ERROR(context.archiver->FillStatus(status));

@@ -1,12 +1,11 @@
 #pragma once
 
-#include "master/tables/kv.h"
 #include "proto/admin.pb.h"
 
 namespace appendfs {
 
 // Adds one problem for all stuck spools in `status`, and one for all silent ones. Adds another if
 // lost hosts slow down their logs.
-void AddSpoolProblems(const KeyValueReader& tables, v1::GetStatusResponse& status);
+void AddSpoolProblems(v1::GetStatusResponse& status);
 
 }  // namespace appendfs

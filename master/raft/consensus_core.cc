@@ -199,9 +199,8 @@ void ConsensusCore::Receive(Message message, Duration now) {
 }
 
 bool ConsensusCore::CheckForRollback(const Message& message, uint64_t acknowledged, Duration now) {
-  if (message.rollback)
-    rollback_.Receive(message.peer, *message.rollback, message.term != 0, masters_, now);
-  if (!message.rollback || message.rollback->acknowledged().epoch() == rollback_.epoch())
+  rollback_.Receive(message.peer, message.rollback, message.term != 0, masters_, now);
+  if (message.rollback.acknowledged().epoch() == rollback_.epoch())
     rollback_.RecordAcknowledged(self_, acknowledged);
   if (rollback_.rolled_back() && engine_->state().leads) engine_->StepDown();
   return !rollback_.rolled_back() && acknowledged <= rollback_.last_index();

@@ -60,8 +60,7 @@ class ConsensusCore {
     // The latest `term` and `sent` that the sender has received from the recipient.
     uint64_t acked_term = 0;
     Duration acked_time{};
-    // The sender's rollback status; absent if the sender runs an older release.
-    std::optional<v1::RollbackStatus> rollback;
+    v1::RollbackStatus rollback;  // of the sender
   };
 
   // A committed entry, to be applied to the tables.

@@ -115,7 +115,7 @@ void MemberLinks::Send(std::vector<ConsensusCore::Message> messages) {
     header.set_sent_ns(static_cast<uint64_t>(message.sent.count()));
     header.set_heard_term(message.acked_term);
     header.set_heard_ns(static_cast<uint64_t>(message.acked_time.count()));
-    if (message.rollback) *header.mutable_rollback() = *std::move(message.rollback);
+    *header.mutable_rollback() = std::move(message.rollback);
     link->Send(std::move(header), Buffer::From(std::move(message.raft)));
   }
 }
@@ -188,10 +188,7 @@ void MemberLinks::OnMessage(MemberId from, const v1::ConsensusMessage& message) 
   peer_status.disk_full = message.disk_full();
   peer_status.disk_low = message.disk_low();
   peer_status.identity_error = message.identity_error();
-  if (message.has_configuration())
-    peers_[from].configuration = message.configuration();
-  else
-    peers_[from].configuration.reset();  // the peer may have been downgraded
+  if (message.has_configuration()) peers_[from].configuration = message.configuration();
   peers_[from].waiting_servers =
       std::vector<ServerId>(message.sought_by().begin(), message.sought_by().end());
 }

@@ -1,8 +1,5 @@
 #include "master/raft/member_stream.h"
 
-#include <optional>
-#include <utility>
-
 #include "common/protocol.h"
 
 namespace appendfs {
@@ -16,15 +13,13 @@ absl::Status MemberStream::OnHello(const FrameParser::Frame& frame) {
 
 absl::Status MemberStream::OnMessage(const FrameParser::Frame& frame) {
   APPENDFS_ASSIGN_OR_RETURN(const auto header, ParseHeader<v1::ConsensusMessage>(frame));
-  std::optional<v1::RollbackStatus> rollback;
-  if (header.has_rollback()) rollback = header.rollback();
   return sink_.Receive(header, {.peer = from_,
                                 .raft = std::string(frame.payload.view()),
                                 .term = header.term(),
                                 .sent = Duration(header.sent_ns()),
                                 .acked_term = header.heard_term(),
                                 .acked_time = Duration(header.heard_ns()),
-                                .rollback = std::move(rollback)});
+                                .rollback = header.rollback()});
 }
 
 }  // namespace appendfs

@@ -16,6 +16,7 @@
 #include "master/raft/consensus_core.h"
 #include "master/raft/master_list.h"
 #include "master/raft/table_changes.h"
+#include "master/state/format.h"
 
 namespace appendfs {
 namespace {
@@ -271,6 +272,8 @@ absl::Status RaftMember::Admit(const v1::ConsensusMessage& first, uint64_t ident
   if (MemberId(hello.to()) != self_.member)
     return MakeError(v1::NOT_READY,
                      StrCat(options_.address, " is master ", self_.member, ", not ", hello.to()));
+  APPENDFS_RETURN_IF_ERROR(CheckServerRelease(*context_.tables.Snapshot(), hello.version(),
+                                              StrCat("master ", hello.address())));
   const v1::MasterMember* const known = FindMember(masters, MemberId(hello.from()));
   if (known != nullptr && known->address() != hello.address()) {
     LOG_EVERY_N(WARNING, 100)

@@ -144,7 +144,7 @@ std::string RollbackDetector::TakeStateToWrite(std::string engine_state, bool ha
   dirty_ = write_due_ = false;
   v1::StoredConsensusState stored;
   *stored.mutable_acknowledged() = record_;
-  // Concatenated protobuf messages parse as one. Older releases skip the field they do not know.
+  // Concatenated protobuf messages parse as one.
   return engine_state_ + stored.SerializeAsString();
 }
 

@@ -25,6 +25,7 @@ LeaderJobs::LeaderJobs(const Context& context)
     : rotation_driver_(context.leader, context.open_inodes, context.events, context.tail_lengths),
       expiry_monitor_(
           {context.leader.log, context.leader.clock, context.events, context.is_archive_failing}),
+      cluster_version_(context.leader.log, context.masters, context.leader.chunks),
       trash_(context.arrival_log, context.leader.chunks, context.leader.clock,
              context.policies.trash, context.events),
       quotas_(context.leader.log),
@@ -42,7 +43,8 @@ LeaderJobs::LeaderJobs(const Context& context)
                .on_removed = [this](const auto& file) { expiry_monitor_.OnRemoved(file); },
                .on_idle = [this] { expiry_monitor_.LogRemovals(); }}),
       runner_(RunnerContext(context, rotation_driver_),
-              {{"the trash", trash_, JobGate::kLeading},
+              {{"the cluster version", cluster_version_, JobGate::kLeading},
+               {"the trash", trash_, JobGate::kLeading},
                {"the quota count", quotas_, JobGate::kLeading},
                {"dedup trimming", trimmer_, JobGate::kLeading},
                {"the retention clock", retention_, JobGate::kLeading},

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "master/expiry/expiry_monitor.h"
+#include "master/jobs/cluster_version.h"
 #include "master/jobs/dedup_trimmer.h"
 #include "master/jobs/job_runner.h"
 #include "master/jobs/quota_counter.h"
@@ -22,6 +23,7 @@ class LeaderJobs {
     RotationContext leader;
     MetaLog& arrival_log;  // as in LeaderContext
     const OpenInodes& open_inodes;
+    const KnownMasters& masters;
     PolicyFeeds& policies;
     ClusterEvents& events;
     RotationDriver::TailLengths tail_lengths;
@@ -37,6 +39,7 @@ class LeaderJobs {
  private:
   RotationDriver rotation_driver_;
   ExpiryMonitor expiry_monitor_;
+  ClusterVersionJob cluster_version_;
   Trash trash_;
   QuotaCounter quotas_;
   DedupTrimmer trimmer_;

@@ -195,6 +195,7 @@ void LeaderState::StartJobs() {
       .leader = {*opened_.log, *chunks_, clock_, invalidate},
       .arrival_log = *arrival_log_,
       .open_inodes = open_inodes_,
+      .masters = dependencies_.masters,
       .policies = policies_,
       .events = dependencies_.events,
       .tail_lengths = [this](const auto& tails) { return QueryTailLengths(*chunks_, tails); },

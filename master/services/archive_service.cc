@@ -54,8 +54,8 @@ class ArchiveService final : public v1::Archive::CallbackService {
                                            const v1::SetArchiveRuleRequest* request,
                                            v1::SetArchiveRuleResponse* response) override {
     return AnswerOperator(context, *request, response, [&](auto reply) {
-      const absl::StatusOr<v1::SetArchiveRuleOp> op = CheckLeaderLease(
-          context_, PlanArchiveRule(*context_.log.Snapshot(), context_.masters, *request));
+      const absl::StatusOr<v1::SetArchiveRuleOp> op =
+          CheckLeaderLease(context_, PlanArchiveRule(*context_.log.Snapshot(), *request));
       if (!op.ok()) return std::move(reply)(op.status());
       const ClusterEvent event{"archive-changed", ClusterEvent::Level::kInfo,
                                StrCat("archive rule of ", request->path(), " ", Describe(*op),

@@ -48,7 +48,6 @@ class CompressionService final : public v1::Compression::CallbackService {
     if (request.level() > kMaxCompressionLevel)
       return MakeError(v1::INVALID, StrCat("invalid compression level ", request.level(),
                                            ": use 1 to ", kMaxCompressionLevel, ", or 0 for none"));
-    APPENDFS_RETURN_IF_ERROR(CheckAllRunThisRelease(context_.masters));
     APPENDFS_ASSIGN_OR_RETURN(InodeId inode, ResolvePath(*context_.log.Snapshot(), request.path()));
     v1::MetaOp op;
     v1::SetCompressionOp& set = *op.mutable_set_compression();

@@ -64,7 +64,7 @@ class ExpiryService final : public v1::Expiry::CallbackService {
     absl::StatusOr<ExpiryRuleChange> change = CheckLeaderLease(
         context_,
         PlanExpiryRuleChange(
-            context_.log.Snapshot(), context_.masters, request,
+            context_.log.Snapshot(), request,
             {.time_ns = now_ns,
              .is_open = [&open](InodeId inode) { return open.IsComplete() && open.IsOpen(inode); },
              .is_open_to_append =

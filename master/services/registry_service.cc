@@ -15,6 +15,7 @@
 #include "master/jobs/settings.h"
 #include "master/services/reply.h"
 #include "master/services/services.h"
+#include "master/state/format.h"
 #include "master/state/identity_table.h"
 #include "master/state/root_only.h"
 #include "master/tables/records.h"
@@ -34,8 +35,10 @@ class RegistryService final : public v1::ServerRegistry::CallbackService {
   Reactor* Register(Context* context, const v1::RegisterRequest* request,
                     v1::RegisterResponse* response) override {
     Reactor* reactor = context->DefaultReactor();
-    absl::Status compatible =
-        CheckProtocol(request->version(), StrCat("chunkserver ", request->address()));
+    const std::string name = StrCat("chunkserver ", request->address());
+    absl::Status compatible = CheckProtocol(request->version(), name);
+    if (compatible.ok())
+      compatible = CheckServerRelease(*context_.log.Snapshot(), request->version(), name);
     if (!compatible.ok()) {
       reactor->Finish(ToGrpc(compatible));
       return reactor;
@@ -50,11 +53,6 @@ class RegistryService final : public v1::ServerRegistry::CallbackService {
         return reactor;
       }
     }
-    if (request->version().current() < kProtocolWithEndedRanges)
-      reply = [reply = std::move(reply)](absl::StatusOr<v1::RegisterResponse> result) mutable {
-        if (result.ok() && result->has_security()) ExpandEndedRanges(*result->mutable_security());
-        std::move(reply)(std::move(result));
-      };
     v1::RegisterRequest registration = *request;
     if (!registration.server_id()) {
       // The server may already have an ID, if the leader that added it failed before replying.
@@ -133,10 +131,6 @@ class RegistryService final : public v1::ServerRegistry::CallbackService {
                         request->next_key(), heartbeat_response);
     if (subject && context_.identities)
       context_.identities->RecordReloadError(*subject, request->identity_error());
-    if (!heartbeat_response.security().ended_ranges().empty() &&
-        (heartbeat_response.register_again() ||
-         !context_.chunks.ServersBelowProtocol(kProtocolWithEndedRanges).empty()))
-      ExpandEndedRanges(*heartbeat_response.mutable_security());
     if (subject && context_.identities &&
         context_.identities->guests().newest_key() != request->grant_key())
       *heartbeat_response.mutable_grant_keys() = context_.identities->guests().keys();

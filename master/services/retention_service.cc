@@ -8,7 +8,6 @@
 #include "common/str_cat.h"
 #include "common/util/units.h"
 #include "master/base/events.h"
-#include "master/base/known_masters.h"
 #include "master/calls/lease_check.h"
 #include "master/services/reply.h"
 #include "master/services/services.h"
@@ -100,10 +99,8 @@ class RetentionService final : public v1::Retention::CallbackService {
   template <class Op, class Response, class Then>
   void Propose(v1::MetaOp op, const std::string& path, Op* (v1::MetaOp::*part)(),
                Reply<Response> reply, Then then) {
-    absl::Status allowed = CheckAllRunThisRelease(context_.masters);
     const absl::StatusOr<InodeId> inode = ResolvePath(*context_.log.Snapshot(), path);
-    if (allowed.ok()) allowed = inode.status();
-    if (!allowed.ok()) return std::move(reply)(CheckLeaderLease<Response>(context_, allowed));
+    if (!inode.ok()) return std::move(reply)(CheckLeaderLease<Response>(context_, inode.status()));
     (op.*part)()->set_inode(inode->value());
     context_.log.Propose(std::move(op),
                          [inode = *inode, reply = std::move(reply),

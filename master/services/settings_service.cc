@@ -1,12 +1,9 @@
-#include "common/protocol.h"
 #include "common/rpc/peer.h"
-#include "master/base/known_masters.h"
 #include "master/calls/lease_check.h"
 #include "master/jobs/settings.h"
 #include "master/services/reply.h"
 #include "master/services/retention_check.h"
 #include "master/services/services.h"
-#include "master/tables/layout.h"
 #include "proto/settings.grpc.pb.h"
 
 namespace appendfs {
@@ -41,8 +38,6 @@ class SettingsService final : public v1::Settings::CallbackService {
   // quarantine holds the only replicas of files newer than the backup.
   absl::Status CheckMayChange(const Context& context,
                               const v1::ChangeSettingRequest& request) const {
-    if (request.name() == layout::kDormantSpoolsSetting && request.value() != 0)
-      return CheckAllSupport(context_.masters, kProtocolWithDormantSpools, request.name());
     if (request.name() != "quarantine-keep") return absl::OkStatus();
     APPENDFS_ASSIGN_OR_RETURN(const v1::ListSettingsResponse all, settings_.List());
     for (const v1::Setting& setting : all.settings())

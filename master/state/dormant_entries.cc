@@ -5,7 +5,6 @@
 
 #include "common/log_chain.h"
 #include "common/str_cat.h"
-#include "master/state/format.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -54,13 +53,6 @@ absl::StatusOr<bool> IsDormantRowObsolete(const KeyValueReader& tables, std::str
 
 }  // namespace
 
-absl::StatusOr<bool> AllowsDormantEntries(const KeyValueReader& tables) {
-  APPENDFS_ASSIGN_OR_RETURN(
-      const std::optional<std::string> setting,
-      tables.Get(Table::kMeta, StrCat(layout::kSettingPrefix, layout::kDormantSpoolsSetting)));
-  return setting == layout::EncodeNumber(1);
-}
-
 absl::StatusOr<std::optional<v1::ClientMemory>> FindDormantEntry(const KeyValueReader& tables,
                                                                  InodeId log, ClientId client) {
   APPENDFS_ASSIGN_OR_RETURN(
@@ -103,13 +95,12 @@ absl::StatusOr<DormantMoves> PlanDormantMoves(const KeyValueReader& tables,
                                               absl::FunctionRef<bool(ClientId)> is_silent,
                                               v1::InodeRecord& file) {
   DormantMoves moves;
-  APPENDFS_ASSIGN_OR_RETURN(const bool is_allowed, AllowsDormantEntries(tables));
   const std::set<ClientId> waiting(writers.begin(), writers.end());
   v1::DedupMemory table;
   for (v1::ClientMemory& entry : *file.mutable_memory()->mutable_clients()) {
     const ClientId client(entry.client_id());
     // A writer can be silent too: a rebooted host delivers its backlog under its old session.
-    if (!waiting.contains(client) && is_allowed && is_silent(client))
+    if (!waiting.contains(client) && is_silent(client))
       moves.dormant.push_back(client.value());
     else
       table.add_clients()->Swap(&entry);
@@ -136,7 +127,7 @@ void ApplyDormantMoves(KeyValueTransaction& tables, const v1::AllocateChunkOp& a
     if (dormant.contains(entry.client_id()))
       PutRecord(tables, Table::kMeta, DormantKey(log, ClientId(entry.client_id())),
                 PackOutcomes(entry, file.attributes().log_offset()));
-  FormatForDormantSpools(tables);
+  tables.Put(Table::kMeta, layout::kDormantKey, "");
 }
 
 absl::StatusOr<std::string> TrimDormantEntries(KeyValueTransaction& tables, std::string_view from) {

@@ -16,9 +16,6 @@
 
 namespace appendfs {
 
-// Returns the value of the setting dormant-spools.
-absl::StatusOr<bool> AllowsDormantEntries(const KeyValueReader& tables);
-
 // Returns the client's dormant entry. Its outcomes have only offsets in the log.
 absl::StatusOr<std::optional<v1::ClientMemory>> FindDormantEntry(const KeyValueReader& tables,
                                                                  InodeId log, ClientId client);

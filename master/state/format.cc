@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "common/protocol.h"
+#include "common/version.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 #include "master/tables/restore_keys.h"
@@ -40,31 +42,6 @@ v1::InodeRecord MakeRoot(uint64_t now_ns) {
   return record;
 }
 
-// Sets the format version to `version`, or higher if the tables use a feature that requires it.
-absl::Status PutFormat(KeyValueTransaction& tables, uint64_t version) {
-  for (const auto& [key, with] :
-       {std::pair(layout::kAuthorityKey, layout::kFormatWithAuthority),
-        std::pair(layout::kRetainedTimeKey, layout::kFormatWithRetention),
-        std::pair(layout::kDigestsKey, layout::kFormatWithDigests),
-        std::pair(layout::kExpiryKey, layout::kFormatWithExpiry),
-        std::pair(layout::kArchiveDataKey, layout::kFormatWithArchive),
-        std::pair(layout::kForgottenIdentitiesKey, layout::kFormatWithForgottenIdentities),
-        std::pair(layout::kRotationKey, layout::kFormatWithRotation),
-        std::pair(layout::kDormantKey, layout::kFormatWithDormantSpools),
-        std::pair(layout::kReadAsKey, layout::kFormatWithReadAs)}) {
-    APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> there,
-                              tables.Get(Table::kMeta, key));
-    if (there) version = with;
-  }
-  PutNumber(tables, layout::kFormatVersionKey, version);
-  return absl::OkStatus();
-}
-
-void RaiseFormat(KeyValueTransaction& tables, uint64_t version) {
-  const absl::StatusOr<uint64_t> before = GetNumber(tables, layout::kFormatVersionKey);
-  if (!before.ok() || *before < version) PutNumber(tables, layout::kFormatVersionKey, version);
-}
-
 }  // namespace
 
 absl::StatusOr<bool> FormatIfEmpty(KeyValueTransaction& tables, uint64_t now_ns) {
@@ -77,7 +54,7 @@ absl::StatusOr<bool> FormatIfEmpty(KeyValueTransaction& tables, uint64_t now_ns)
     return MakeError(v1::INPUT_OUTPUT,
                      StrCat("the metadata is incomplete: the restore of ", *backup,
                             " was interrupted; restore it again into an empty directory"));
-  PutNumber(tables, layout::kFormatVersionKey, layout::kFormatStandalone);
+  PutNumber(tables, layout::kFormatVersionKey, layout::kPreviousFormatVersion);
   tables.Put(Table::kMeta, layout::kClusterUuidKey, MakeUuid());
   PutNumber(tables, layout::kAppliedIndexKey, 0);
   PutNumber(tables, layout::kIncarnationKey, 0);
@@ -86,11 +63,9 @@ absl::StatusOr<bool> FormatIfEmpty(KeyValueTransaction& tables, uint64_t now_ns)
   PutNumber(tables, layout::kNextClientKey, 1);
   PutNumber(tables, layout::kNextServerKey, 1);
   PutNumber(tables, layout::kInodeCountKey, 1);
-  // These are on by default only in new clusters: an existing one may need to downgrade to a
-  // release that cannot read what they store.
-  for (const std::string_view name : {std::string_view("compress"), layout::kDormantSpoolsSetting})
-    for (const std::string_view prefix : {layout::kSettingPrefix, layout::kFirstSettingPrefix})
-      tables.Put(Table::kMeta, StrCat(prefix, name), layout::EncodeNumber(1));
+  // A cluster without these keys is from before compression, and its operator has not asked for it.
+  for (const std::string_view prefix : {layout::kSettingPrefix, layout::kFirstSettingPrefix})
+    PutNumber(tables, StrCat(prefix, "compress"), 1);
   PutInode(tables, MakeRoot(now_ns));
   return true;
 }
@@ -112,16 +87,18 @@ absl::StatusOr<LogPosition> GetLogPosition(const KeyValueReader& tables) {
 }
 
 absl::Status FormatForReplicated(KeyValueTransaction& tables) {
-  APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> version,
+  APPENDFS_ASSIGN_OR_RETURN(const auto version,
                             tables.Get(Table::kMeta, layout::kFormatVersionKey));
-  APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> position,
-                            tables.Get(Table::kMeta, layout::kLogPositionKey));
-  if (position || version == layout::EncodeNumber(layout::kFormatReplicated))
-    return absl::OkStatus();
-  if (version)
+  APPENDFS_ASSIGN_OR_RETURN(const auto uuid, tables.Get(Table::kMeta, layout::kClusterUuidKey));
+  APPENDFS_ASSIGN_OR_RETURN(const auto position, tables.Get(Table::kMeta, layout::kLogPositionKey));
+  // Every release takes tables with this version and nothing else for those of a joining master.
+  constexpr uint64_t kFormatOfEmptyTables = 2;
+  if (!version)
+    PutNumber(tables, layout::kFormatVersionKey, kFormatOfEmptyTables);
+  else if (uuid && !position)
     tables.Put(Table::kMeta, layout::kLogPositionKey,
                layout::EncodeLogPosition(kInitialLogPosition));
-  return PutFormat(tables, layout::kFormatReplicated);
+  return absl::OkStatus();
 }
 
 absl::Status FormatForStandalone(KeyValueTransaction& tables) {
@@ -132,53 +109,25 @@ absl::Status FormatForStandalone(KeyValueTransaction& tables) {
   }
   APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> position,
                             tables.Get(Table::kMeta, layout::kLogPositionKey));
-  if (!position) return absl::OkStatus();
-  tables.Delete(Table::kMeta, layout::kLogPositionKey);
-  return PutFormat(tables, layout::kFormatStandalone);
+  if (position) tables.Delete(Table::kMeta, layout::kLogPositionKey);
+  return absl::OkStatus();
 }
 
-void FormatForAuthority(KeyValueTransaction& tables) {
-  RaiseFormat(tables, layout::kFormatWithAuthority);
-}
-void FormatForRetention(KeyValueTransaction& tables) {
-  RaiseFormat(tables, layout::kFormatWithRetention);
-}
-void FormatForDigests(KeyValueTransaction& tables) {
-  tables.Put(Table::kMeta, layout::kDigestsKey, "");
-  RaiseFormat(tables, layout::kFormatWithDigests);
+absl::Status RaiseClusterVersion(KeyValueTransaction& tables, uint64_t version) {
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t before, GetNumber(tables, layout::kFormatVersionKey));
+  if (before < version) PutNumber(tables, layout::kFormatVersionKey, version);
+  return absl::OkStatus();
 }
 
-void FormatForForgottenIdentities(KeyValueTransaction& tables) {
-  RaiseFormat(tables, layout::kFormatWithForgottenIdentities);
-}
-
-void FormatForArchive(KeyValueTransaction& tables) {
-  RaiseFormat(tables, layout::kFormatWithArchive);
-}
-
-void FormatForRotation(KeyValueTransaction& tables) {
-  tables.Put(Table::kMeta, layout::kRotationKey, "");
-  RaiseFormat(tables, layout::kFormatWithRotation);
-}
-
-void FormatForDormantSpools(KeyValueTransaction& tables) {
-  tables.Put(Table::kMeta, layout::kDormantKey, "");
-  RaiseFormat(tables, layout::kFormatWithDormantSpools);
-}
-
-void FormatForReadAs(KeyValueTransaction& tables) {
-  PutNumber(tables, layout::kReadAsKey, 1);
-  RaiseFormat(tables, layout::kFormatWithReadAs);
-}
-
-absl::Status FormatForExpiry(KeyValueTransaction& tables, bool has_rules) {
-  if (has_rules)
-    tables.Put(Table::kMeta, layout::kExpiryKey, "");
-  else
-    tables.Delete(Table::kMeta, layout::kExpiryKey);
-  APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> position,
-                            tables.Get(Table::kMeta, layout::kLogPositionKey));
-  return PutFormat(tables, position ? layout::kFormatReplicated : layout::kFormatStandalone);
+absl::Status CheckServerRelease(const KeyValueReader& tables, const v1::ProtocolVersion& protocol,
+                                std::string_view server) {
+  if (protocol.current() >= kCurrentProtocol) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const uint64_t version, GetNumber(tables, layout::kFormatVersionKey));
+  if (version < layout::kFormatVersion) return absl::OkStatus();
+  return MakeError(
+      v1::VERSION_MISMATCH,
+      StrCat(server, " runs AppendFS 0.6.0, but the cluster version has been raised to ", version,
+             ": upgrade it to AppendFS ", ProgramVersion()));
 }
 
 absl::Status RemoveAuthority(KeyValueTransaction& tables) {
@@ -197,9 +146,7 @@ absl::Status RemoveAuthority(KeyValueTransaction& tables) {
           return true;
         }));
   for (const std::string& key : keys) tables.Delete(Table::kMeta, key);
-  APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> position,
-                            tables.Get(Table::kMeta, layout::kLogPositionKey));
-  return PutFormat(tables, position ? layout::kFormatReplicated : layout::kFormatStandalone);
+  return absl::OkStatus();
 }
 
 absl::StatusOr<bool> MustClose(const KeyValueReader& tables) {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "common/status.h"
 #include "master/tables/kv.h"
@@ -21,29 +22,20 @@ absl::StatusOr<v1::MasterList> GetMasters(const KeyValueReader& tables);
 // Returns the position of the last Raft log entry that is applied to the tables, or zeros if they
 // are not replicated.
 absl::StatusOr<LogPosition> GetLogPosition(const KeyValueReader& tables);
-// Convert the tables of a standalone master into replicated ones, and back. This changes the format
-// version, the Raft log position and the member list. Both do nothing if the tables are already in
-// that form. Empty tables only get the format version: they belong to a joining master, which must
-// not bootstrap a new cluster in them.
+// Convert the tables of a standalone master into replicated ones, and back. This changes the Raft
+// log position and the member list. Both do nothing if the tables are already in that form. Empty
+// tables only get a format version: they belong to a joining master, which must not bootstrap a new
+// cluster in them.
 absl::Status FormatForReplicated(KeyValueTransaction& tables);
 absl::Status FormatForStandalone(KeyValueTransaction& tables);
 
-// Raise the format version when the tables first contain a CA, retained files, chunk digests or
-// forgotten identities, so that older releases refuse to open them.
-void FormatForAuthority(KeyValueTransaction& tables);
-void FormatForRetention(KeyValueTransaction& tables);
-void FormatForDigests(KeyValueTransaction& tables);
-void FormatForForgottenIdentities(KeyValueTransaction& tables);
-// Raises the format version while there are expiry rules, and lowers it when the last one is gone.
-absl::Status FormatForExpiry(KeyValueTransaction& tables, bool has_rules);
-// Raises the format when the first archive rule is set.
-void FormatForArchive(KeyValueTransaction& tables);
-// Raises the format for good, at the first rotation rule or rotation.
-void FormatForRotation(KeyValueTransaction& tables);
-// Raises the format for good, at the first dormant entry.
-void FormatForDormantSpools(KeyValueTransaction& tables);
-// Called with the first invitation that has Export.read_as.
-void FormatForReadAs(KeyValueTransaction& tables);
+// Raises the cluster version to `version`, unless it is higher.
+absl::Status RaiseClusterVersion(KeyValueTransaction& tables, uint64_t version);
+// Returns VERSION_MISMATCH for a master or chunkserver of the previous release, once the cluster
+// version has been raised.
+absl::Status CheckServerRelease(const KeyValueReader& tables, const v1::ProtocolVersion& protocol,
+                                std::string_view server);
+
 // Removes the CA with all identities and invitations. Their numbers are not reused. If the cluster
 // was closed, records that it must be closed again with a new CA.
 absl::Status RemoveAuthority(KeyValueTransaction& tables);

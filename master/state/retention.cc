@@ -9,7 +9,6 @@
 #include "common/unfinished_copy.h"
 #include "common/util/plural.h"
 #include "master/state/directory_policy.h"
-#include "master/state/format.h"
 #include "master/state/paths.h"
 #include "master/state/quotas.h"
 #include "master/tables/layout.h"
@@ -140,9 +139,7 @@ absl::StatusOr<uint64_t> RetentionTime(const KeyValueReader& tables) {
 
 absl::Status StartRetentionClock(KeyValueTransaction& tables) {
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t time, RetentionTime(tables));
-  if (time != 0) return absl::OkStatus();
-  PutNumber(tables, layout::kRetainedTimeKey, 1);
-  FormatForRetention(tables);
+  if (time == 0) PutNumber(tables, layout::kRetainedTimeKey, 1);
   return absl::OkStatus();
 }
 

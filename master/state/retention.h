@@ -38,8 +38,7 @@ absl::StatusOr<Retention> RetentionFrom(const KeyValueReader& tables, uint64_t q
 
 // Returns the retention clock in milliseconds, or 0 if no file was ever retained or sealed.
 absl::StatusOr<uint64_t> RetentionTime(const KeyValueReader& tables);
-// Starts the retention clock, unless it is already running. From then on, older releases refuse to
-// open the metadata, because they would remove retained files.
+// Starts the retention clock, unless it is already running.
 absl::Status StartRetentionClock(KeyValueTransaction& tables);
 
 // Restarts the file's retention period if its last chunk has grown to `tail_bytes`. Call before

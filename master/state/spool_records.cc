@@ -154,10 +154,4 @@ absl::StatusOr<uint64_t> PutPathClaim(KeyValueTransaction& tables, ClientId clie
   return taken;
 }
 
-absl::StatusOr<uint64_t> PeekPathClaim(const KeyValueReader& tables, ClientId client,
-                                       const v1::PathClaim& claim) {
-  APPENDFS_ASSIGN_OR_RETURN(auto record, GetPathClaims(tables, claim.path_id()));
-  return record ? AddGrant(*record, client, claim) : kAllBatches;
-}
-
 }  // namespace appendfs

@@ -39,8 +39,5 @@ absl::StatusOr<std::optional<v1::SessionRecord>> FindSpoolTombstone(const KeyVal
 absl::StatusOr<uint64_t> PutPathClaim(KeyValueTransaction& tables, ClientId client,
                                       const v1::PathClaim& claim,
                                       uint64_t max_paths = kMaxPathClaims);
-// Returns what PutPathClaim would, without recording the claim.
-absl::StatusOr<uint64_t> PeekPathClaim(const KeyValueReader& tables, ClientId client,
-                                       const v1::PathClaim& claim);
 
 }  // namespace appendfs

@@ -25,22 +25,10 @@
 //
 //   meta key         value
 //   ---------------  ------------------------------------------------------------
-//   format_version   number: kFormatStandalone, or kFormatReplicated on replicated masters;
-//                    kFormatWithAuthority in both cases, while there is a CA;
-//                    kFormatWithRetention in all cases, once retention has been used, and
-//                    kFormatWithDigests once SHA-256 digests are stored;
-//                    kFormatWithExpiry while there is an expiry rule;
-//                    kFormatWithArchive once there has been an archive rule;
-//                    kFormatWithForgottenIdentities while there is `forgotten_identities`;
-//                    kFormatWithRotation once there is `rotation`;
-//                    kFormatWithDormantSpools once there is `dormant`;
-//                    kFormatWithReadAs once there is `read_as`
-//   read_as          number: 1 once a guest with Export.read_as has been invited
+//   format_version   number: the cluster version (kFormatVersion)
 //   cluster_uuid     text, 36 characters, generated at the first start
 //   applied_index    number: index of the last operation applied
 //   incarnation      number: increases each time a master becomes the leader
-//   locks_noted      number: the latest incarnation of a release that records in the sessions
-//                    which clients use file locks; absent: no such release has been the leader
 //   next_inode       number: the next inode to allocate (the root, 1, exists from the first
 //                    start). Likewise:
 //   next_handle      number
@@ -74,7 +62,6 @@
 //                    that may retire was stopped
 //   retained_time    number: the milliseconds for which the cluster has had a leader since a
 //                    directory was first retained or a file sealed; absent: neither happened
-//   digests          empty: some chunks have a SHA-256 digest; absent: none ever had
 //   expiry           empty: some directory may have an expiry rule; absent: none has
 //   archive          ArchiveRecord; absent: the cluster has never written to a bucket
 //   archive_data     number: when data that is not in the bucket last came under an archive rule,
@@ -100,6 +87,9 @@
 //                    incarnations of releases before wire version 8
 //   quarantine_clock number: see NoteQuarantineOp; absent: 0
 //   quarantine.H     number: the quarantine clock when chunk H, a binary number, was quarantined
+//
+// Earlier releases may have left the keys `read_as`, `digests`, `locks_noted` and those of a
+// setting `dormant-spools`, which have no meaning.
 #pragma once
 
 #include <cstdint>
@@ -112,38 +102,17 @@
 
 namespace appendfs::layout {
 
-// The newest format that this master can read. It is raised when an older master could misread the
-// tables; a master refuses tables with a newer format.
-inline constexpr uint64_t kFormatVersion = 11;
-// The tables of a replicated master are complete only together with its Raft log, so they have
-// their own format.
-inline constexpr uint64_t kFormatStandalone = 1, kFormatReplicated = 2;
-// A release that does not know identities would accept unauthenticated peers.
-inline constexpr uint64_t kFormatWithAuthority = 3;
-// A release that does not know retention would delete retained files.
-inline constexpr uint64_t kFormatWithRetention = 4;
-// A release that does not know SHA-256 digests would lose them, and could not apply the Raft log.
-inline constexpr uint64_t kFormatWithDigests = 5;
-// A release that does not know expiry rules would ignore them, and drop some.
-inline constexpr uint64_t kFormatWithExpiry = 6;
-// A release that does not know archived data would report cold chunks as lost.
-inline constexpr uint64_t kFormatWithArchive = 7;
-// A release that knows revoked identities only by their records would accept forgotten ones.
-inline constexpr uint64_t kFormatWithForgottenIdentities = 8;
-// A release that does not know rotation would refuse the writers of rotated files.
-inline constexpr uint64_t kFormatWithRotation = 9;
-// A release that does not know dormant entries would append a returning spool's batches twice.
-inline constexpr uint64_t kFormatWithDormantSpools = 10;
-// A release that does not know Export.read_as would let such a guest read every file.
-inline constexpr uint64_t kFormatWithReadAs = 11;
+// The cluster version. A master refuses tables with a higher one, and reads all lower ones. The
+// leader keeps the version of the previous release until all servers run this one
+// (master/jobs/cluster_version.h). Whatever that release would misread must wait for
+// kFormatVersion.
+inline constexpr uint64_t kFormatVersion = 12;
+inline constexpr uint64_t kPreviousFormatVersion = 11;
 
 inline constexpr std::string_view kFormatVersionKey = "format_version";
-inline constexpr std::string_view kReadAsKey = "read_as";
 inline constexpr std::string_view kClusterUuidKey = "cluster_uuid";
 inline constexpr std::string_view kAppliedIndexKey = "applied_index";
 inline constexpr std::string_view kIncarnationKey = "incarnation";
-// The latest incarnation of a release that records in the tables which clients use file locks.
-inline constexpr std::string_view kLocksRecordedKey = "locks_noted";
 inline constexpr std::string_view kNextInodeKey = "next_inode";
 inline constexpr std::string_view kNextHandleKey = "next_handle";
 inline constexpr std::string_view kNextClientKey = "next_client";
@@ -168,7 +137,6 @@ inline constexpr std::string_view kInvitationPrefix = "invitation.";
 inline constexpr std::string_view kGrantKeysKey = "grant_keys";
 inline constexpr std::string_view kRetainedTimeKey = "retained_time";
 inline constexpr std::string_view kHostClockKey = "host_clock";
-inline constexpr std::string_view kDigestsKey = "digests";
 inline constexpr std::string_view kExpiryKey = "expiry";
 inline constexpr std::string_view kArchiveKey = "archive";
 inline constexpr std::string_view kArchiveDataKey = "archive_data";
@@ -182,7 +150,6 @@ inline constexpr std::string_view kLostSlotPrefix = "lost_slot.";
 inline constexpr std::string_view kLatePrefix = "late.";
 inline constexpr std::string_view kDormantKey = "dormant";
 inline constexpr std::string_view kDormantPrefix = "dormant.";
-inline constexpr std::string_view kDormantSpoolsSetting = "dormant-spools";
 
 // Encodes a number for a key, or for a value of the meta table: 8 bytes, big-endian.
 std::string EncodeNumber(uint64_t number);

@@ -1,15 +1,15 @@
 #include "common/protocol.h"
 
+#include <gmock/gmock.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/unknown_field_set.h>
 #include <gtest/gtest.h>
 
+#include "common/version.h"
+#include "proto/admin.pb.h"
 #include "proto/chunkserver.pb.h"
-#include "proto/consensus.pb.h"
-#include "proto/master.pb.h"
-#include "proto/master_calls.pb.h"
-#include "proto/registry.pb.h"
-#include "proto/trash.pb.h"
+#include "proto/expiry.pb.h"
+#include "proto/locks.pb.h"
 #include "tests/emulation/protocol_emulation.h"
 
 namespace appendfs {
@@ -22,26 +22,35 @@ v1::ProtocolVersion Version(uint32_t lowest, uint32_t current) {
   return version;
 }
 
-TEST(Protocol, OverlappingRanges_AreAccepted_OthersAreRefusedWithBothRanges) {
-  EXPECT_TRUE(CheckProtocol(Version(1, 1), "a").ok());
+TEST(Protocol, NeighbouringReleases_AreAccepted) {
+  EXPECT_TRUE(CheckProtocol(Version(1, kLowestProtocol), "a").ok());
   EXPECT_TRUE(CheckProtocol(Version(kCurrentProtocol, kCurrentProtocol + 1), "a").ok());
-  const absl::Status status =
-      CheckProtocol(Version(kCurrentProtocol + 1, kCurrentProtocol + 2), "server x");
+  EXPECT_FALSE(CheckProtocol(Version(kCurrentProtocol + 1, kCurrentProtocol + 2), "a").ok());
+}
+
+TEST(Protocol, OlderRelease_IsRefusedWithBothReleasesAndTheRemedy) {
+  const absl::Status status = CheckProtocol(Version(1, 12), "server x");
   EXPECT_TRUE(HasReason(status, v1::VERSION_MISMATCH));
-  EXPECT_NE(
-      std::string(status.message())
-          .find(StrCat("server x speaks protocol ", kCurrentProtocol + 1, "-", kCurrentProtocol + 2,
-                       ", this side speaks ", kLowestProtocol, "-", kCurrentProtocol)),
-      std::string::npos);
+  EXPECT_THAT(std::string(status.message()),
+              testing::AllOf(testing::StartsWith("server x runs AppendFS 0.3.0"),
+                             testing::HasSubstr(StrCat("with AppendFS ", ProgramVersion())),
+                             testing::HasSubstr("the cluster before its clients")));
+}
+
+TEST(Protocol, RefusalByAnOlderServer_GetsTheSameMessage) {
+  v1::Error refusal;
+  refusal.set_reason(v1::VERSION_MISMATCH);
+  refusal.set_message(
+      "the client speaks protocol 14-15, this side speaks 1-13: upgrade the older one");
+  EXPECT_EQ(FromProto(refusal), CheckProtocol(Version(1, 13), "the server"));
+  refusal.set_message("the metadata has format 13");
+  EXPECT_EQ(FromProto(refusal), MakeError(v1::VERSION_MISMATCH, refusal.message()));
 }
 
 TEST(Protocol, Additions_AreFieldsThatExist) {
-  v1::HeartbeatRequest of_the_registry;  // forces these proto files to be linked
-  v1::AppendBatch of_the_data_path;
-  v1::FilePlan of_the_names;
-  v1::MasterCall of_the_masters;
-  v1::ConsensusMessage of_their_agreement;
-  v1::ListTrashRequest of_the_trash;
+  v1::GetStatusResponse of_the_status;  // forces these proto files to be linked
+  v1::ExpiryInfo of_expiry;
+  v1::ReclaimLocksRequest of_locks;
   const auto* pool = google::protobuf::DescriptorPool::generated_pool();
   for (const ProtocolAddition& addition : ProtocolAdditions()) {
     EXPECT_NE(pool->FindFieldByName(addition.field), nullptr) << addition.field;
@@ -50,18 +59,14 @@ TEST(Protocol, Additions_AreFieldsThatExist) {
 }
 
 TEST(Protocol, OlderPeer_DropsNewerFields) {
-  v1::HeartbeatRequest request;
-  request.set_chunks(5);
-  request.add_settings()->set_name("log-level");
-  request.add_disks()->mutable_scrub()->set_damaged(1);
-  v1::HeartbeatRequest older = request;
-  EmulateProtocolVersion(older, Version(1, 1));
-  EXPECT_EQ(older.chunks(), 5u);
-  EXPECT_EQ(older.settings_size(), 0);
-  ASSERT_EQ(older.disks_size(), 1);
-  EXPECT_FALSE(older.disks(0).has_scrub());
-  EmulateProtocolVersion(request, Version(2, 2));
-  EXPECT_EQ(request.settings_size(), 1);
+  v1::ListServersResponse response;
+  response.add_servers()->set_protocol(kCurrentProtocol);
+  response.mutable_servers(0)->set_chunks(5);
+  EmulateProtocolVersion(response, OurProtocol());
+  EXPECT_EQ(response.servers(0).protocol(), kCurrentProtocol);
+  EmulateProtocolVersion(response, Version(kLowestProtocol, kLowestProtocol));
+  EXPECT_EQ(response.servers(0).chunks(), 5u);
+  EXPECT_EQ(response.servers(0).protocol(), 0u);
 }
 
 TEST(Protocol, NewerPeer_AddsUnknownFields) {

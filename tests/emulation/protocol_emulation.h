@@ -7,7 +7,7 @@
 
 namespace appendfs {
 
-// The fields added to the protocol after version 1, used to test compatibility between releases. A
+// The fields added since the previous release, used to test compatibility between releases. A
 // program that links this module and has APPENDFS_PROTOCOL=LOWEST-CURRENT in its environment
 // advertises that version range. With an older `current` it neither sends nor sees the fields added
 // later. With a newer one it adds an unknown field to every message that it sends.

@@ -227,6 +227,7 @@ absl::Status SimLeader::StartComponents() {
       .leader = MakeRotationContext(),
       .arrival_log = *log_,
       .open_inodes = open_inodes_,
+      .masters = deps_.masters,
       .policies = policies_,
       .events = *ClusterEvents::None(),
       // The real query blocks. To a scan, this is as if no chunkserver had responded.

@@ -89,6 +89,7 @@ v1::ListServersResponse StatusReporter::ListServers() const {
     info.set_chunks(server.chunks);
     info.set_domain(server.domain);
     info.set_program_version(server.version);
+    info.set_protocol(server.protocol);
     info.set_draining(server.draining);
     info.set_unreachable(server.alive ? server.reachability.error : "");
     info.set_slow(server.alive ? server.slow : "");

@@ -8,7 +8,6 @@
 #include "master/state/archive_rules.h"
 #include "master/state/chunk_objects.h"
 #include "master/state/directory_policy.h"
-#include "master/state/format.h"
 #include "master/state/ops/operation.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -121,7 +120,6 @@ absl::Status ApplySetArchiveRule(const v1::SetArchiveRuleOp& request, Operation&
       }));
   APPENDFS_ASSIGN_OR_RETURN(const bool has_data, MayHaveArchivedData(operation.tables));
   if (widens || !has_data) PutNumber(operation.tables, layout::kArchiveDataKey, operation.now_ns());
-  FormatForArchive(operation.tables);
   return absl::OkStatus();
 }
 

@@ -2,9 +2,8 @@
 
 #include <optional>
 #include <string>
-#include <utility>
-#include <vector>
 
+#include "master/state/format.h"
 #include "master/state/identity_table.h"
 #include "master/state/incarnations.h"
 #include "master/state/lost_names.h"
@@ -22,22 +21,6 @@ constexpr uint32_t kMaxReservation = 1u << 20;
 absl::StatusOr<std::optional<v1::ServerRecord>> FindServer(const KeyValueReader& tables,
                                                            ServerId server) {
   return GetRecord<v1::ServerRecord>(tables, Table::kServers, layout::IdKey(server));
-}
-
-absl::Status ClearNoLocksFlags(KeyValueTransaction& tables) {
-  std::vector<std::pair<std::string, v1::SessionRecord>> sessions;
-  APPENDFS_RETURN_IF_ERROR(
-      tables.Scan(Table::kSessions, "", "", [&](std::string_view key, std::string_view value) {
-        v1::SessionRecord record;
-        if (record.ParseFromString(std::string(value)) && record.has_no_locks() && !record.spool())
-          sessions.emplace_back(key, std::move(record));
-        return true;
-      }));
-  for (auto& [key, record] : sessions) {
-    record.clear_has_no_locks();
-    PutRecord(tables, Table::kSessions, key, record);
-  }
-  return absl::OkStatus();
 }
 
 }  // namespace
@@ -133,13 +116,8 @@ absl::Status ApplyEndSessions(const v1::EndSessionsOp& request, Operation& opera
 absl::Status ApplyStartMaster(Operation& operation) {
   APPENDFS_ASSIGN_OR_RETURN(uint64_t before,
                             TakeNumbers(operation.tables, layout::kIncarnationKey, 1));
-  // An older release may have been leader in the meantime, and granted locks without recording that
-  // in the sessions.
-  APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> recorded,
-                            operation.tables.Get(Table::kMeta, layout::kLocksRecordedKey));
-  if (recorded != layout::EncodeNumber(before))
-    APPENDFS_RETURN_IF_ERROR(ClearNoLocksFlags(operation.tables));
-  PutNumber(operation.tables, layout::kLocksRecordedKey, before + 1);
+  // Tables from before the cluster version have the lowest format that their features needed.
+  APPENDFS_RETURN_IF_ERROR(RaiseClusterVersion(operation.tables, layout::kPreviousFormatVersion));
   APPENDFS_RETURN_IF_ERROR(TakeOverReaderTables(operation.tables, before + 1, operation.now_ns()));
   operation.result.set_id(before + 1);
   return RecordIncarnation(operation.tables, before + 1, operation.now_ns());

@@ -9,7 +9,6 @@
 #include "master/state/archive_rules.h"
 #include "master/state/directory_policy.h"
 #include "master/state/expiry_rules.h"
-#include "master/state/format.h"
 #include "master/state/paths.h"
 #include "master/state/quotas.h"
 #include "master/state/rotation_rules.h"
@@ -77,7 +76,7 @@ absl::StatusOr<std::string> RestoreRules(Operation& operation, const v1::InodeRe
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t id, TakeNumbers(tables, layout::kNextInodeKey, 1));
     rules.mutable_expiry()->set_id(id);
     rules.mutable_expiry()->set_time_ns(operation.now_ns());
-    APPENDFS_RETURN_IF_ERROR(FormatForExpiry(tables, /*has_rules=*/true));
+    tables.Put(Table::kMeta, layout::kExpiryKey, "");
   }
   if (rules.has_rotation()) {
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t id, TakeNumbers(tables, layout::kNextInodeKey, 1));

@@ -8,7 +8,6 @@
 #include "master/state/archive_rules.h"
 #include "master/state/directory_policy.h"
 #include "master/state/expiry_rules.h"
-#include "master/state/format.h"
 #include "master/state/host_directories.h"
 #include "master/state/last_restore.h"
 #include "master/state/late_ranges.h"
@@ -115,7 +114,11 @@ absl::Status ApplySetExpiry(const v1::SetExpiryOp& request, Operation& operation
   bool any = false;
   APPENDFS_RETURN_IF_ERROR(ForEachPolicy(
       tables, [&any](uint64_t, const v1::QuotaRecord& policy) { any |= policy.has_expiry(); }));
-  return FormatForExpiry(tables, any);
+  if (any)
+    tables.Put(Table::kMeta, layout::kExpiryKey, "");
+  else
+    tables.Delete(Table::kMeta, layout::kExpiryKey);
+  return absl::OkStatus();
 }
 
 absl::Status ApplyExpire(const v1::ExpireOp& request, Operation& operation) {

@@ -6,6 +6,7 @@
 
 #include "common/planted.h"
 #include "common/str_cat.h"
+#include "master/state/format.h"
 #include "master/state/late_ranges.h"
 #include "master/state/ops/mutations.h"
 #include "master/state/ops/operation.h"
@@ -31,6 +32,8 @@ absl::Status Dispatch(Operation& operation) {
     case v1::MetaOp::kEndSessions: return ApplyEndSessions(op.end_sessions(), operation);
     case v1::MetaOp::kPurgeOrphans: return ApplyPurgeOrphans(op.purge_orphans(), operation);
     case v1::MetaOp::kStartMaster: return ApplyStartMaster(operation);
+    case v1::MetaOp::kRaiseClusterVersion:
+      return RaiseClusterVersion(operation.tables, op.raise_cluster_version());
     case v1::MetaOp::kAddServer: return ApplyAddServer(op.add_server(), operation);
     case v1::MetaOp::kReserveHandles: return ApplyReserveHandles(op.reserve_handles(), operation);
     case v1::MetaOp::kSetServer: return ApplySetServer(op.set_server(), operation);

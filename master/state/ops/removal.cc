@@ -57,7 +57,6 @@ absl::Status DiscardChunksOf(Operation& operation, InodeId inode, uint32_t from_
     DiscardChunk(operation, chunk);
     APPENDFS_RETURN_IF_ERROR(DiscardMergedParts(operation, ChunkHandle(chunk.handle())));
   }
-  // Older releases parse the value as a TrashRecord, and then ignore it.
   if (next) PutRecord(operation.tables, Table::kOrphans, layout::IdKey(inode), *next);
   return absl::OkStatus();
 }

@@ -68,7 +68,6 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--hosts", type=int, default=100_000)
     parser.add_argument("--rounds", type=int, default=7)
-    parser.add_argument("--dormant-spools", choices=("on", "off"), default="on")
     arguments = parser.parse_args()
     if min(arguments.hosts, arguments.rounds) <= 0:
         parser.error("--hosts and --rounds must be positive")
@@ -78,7 +77,6 @@ def main() -> None:
         for count in (0, arguments.hosts):
             cluster = Cluster(mounts=1, closed=False, settings=SETTINGS)
             stack.callback(cluster.close)
-            cluster.cli("admin", "config", "set", "dormant-spools", arguments.dormant_spools)
             lose_hosts(cluster, count)
             hosts.append(stack.enter_context(logger_mount(cluster, "new")))
         print(f"{'ms, and / none':20} {'elapsed':>16} {'master CPU':>16}")

@@ -1,6 +1,5 @@
 #include <gmock/gmock.h>
 
-#include "common/version.h"
 #include "master/expiry/rule_change.h"
 #include "master/state/format.h"
 #include "master/state/last_restore.h"
@@ -24,10 +23,9 @@ class ExpiryTest : public ExpiryFixture {
     while (!pending_ && StepJob()) continue;
     ASSERT_TRUE(pending_ && pending_->expire().files_size() > 0);
   }
-  absl::StatusOr<ExpiryRuleChange> Plan(const v1::SetExpiryRequest& request,
-                                        const KnownMasters& masters = KnownMasters::Standalone()) {
+  absl::StatusOr<ExpiryRuleChange> Plan(const v1::SetExpiryRequest& request) {
     return PlanExpiryRuleChange(
-        Snapshot(), masters, request,
+        Snapshot(), request,
         {.time_ns = clock_.WallNanos(),
          .is_open = [this](InodeId inode) { return open_->IsOpen(inode); },
          .is_open_to_append = [this](InodeId inode) { return open_->IsOpenToAppend(inode); },
@@ -46,7 +44,6 @@ class ExpiryTest : public ExpiryFixture {
     *op.mutable_set_expiry() = Plan(request).value().op;
     EXPECT_FALSE(Apply(op).has_error());
   }
-  uint64_t Format() { return GetNumber(ns_.tables(), layout::kFormatVersionKey).value(); }
 
   const uint64_t web_ = Make(kRoot, "web", v1::DIRECTORY);
 };
@@ -334,16 +331,12 @@ TEST_F(ExpiryTest, MastersAreAdded_TheRuleStaysActive) {
   EXPECT_THAT(ns_.List(web_), IsEmpty());
 }
 
-TEST_F(ExpiryTest, Format_IsRaisedOnlyWhileThereIsARule) {
-  const uint64_t before = Format();
+TEST_F(ExpiryTest, LastRuleGoesWithItsDirectory_NoRulesAreLookedFor) {
   SetRule(web_, 100, 0);
-  EXPECT_EQ(Format(), layout::kFormatWithExpiry);
-  ns_.Change([](KeyValueTransaction& tables) { EXPECT_TRUE(FormatForReplicated(tables).ok()); });
-  ns_.Change([](KeyValueTransaction& tables) { EXPECT_TRUE(FormatForStandalone(tables).ok()); });
-  EXPECT_EQ(Format(), layout::kFormatWithExpiry);
+  EXPECT_TRUE(*MayHaveExpiryRules(ns_.tables()));
   Apply(ns_.UnlinkOp(kRoot, "web", true));
   RunAfter(seconds(1));
-  EXPECT_EQ(Format(), before);
+  EXPECT_FALSE(*MayHaveExpiryRules(ns_.tables()));
 }
 
 TEST_F(ExpiryTest, Lift_UnderAStricterRule_NeedsConfirmation) {
@@ -369,23 +362,6 @@ TEST_F(ExpiryTest, Preview_CountsFilesThatAreNotAtRestYet) {
   request.set_path("/web");
   request.set_above_bytes(500);
   EXPECT_EQ(Plan(request)->response.bytes_by_size(), 900u);
-}
-
-TEST_F(ExpiryTest, FirstRule_WithAnOlderMaster_IsRefused) {
-  struct OlderPeer final : KnownMasters {
-    v1::ListMastersResponse List() const override {
-      v1::ListMastersResponse list;
-      v1::MasterState& master = *list.add_masters();
-      master.set_reachable(true);
-      master.set_program_version(ProgramVersion());
-      master.set_protocol(9);
-      return list;
-    }
-  };
-  v1::SetExpiryRequest request;
-  request.set_path("/web");
-  request.set_after_seconds(100);
-  EXPECT_TRUE(HasReason(Plan(request, OlderPeer()).status(), v1::VERSION_MISMATCH));
 }
 
 TEST_F(ExpiryTest, ScanFindsDamage_ItIsReported) {

@@ -95,7 +95,6 @@ class ForcedStandaloneTest : public ::testing::Test {
     authority.set_key("the key");
     authority.set_refuses_open(true);
     authority.set_state_number(7);
-    FormatForAuthority(changes);
     PutRecord(changes, Table::kMeta, layout::kAuthorityKey, authority);
     PutNumber(changes, layout::kNextIdentityKey, next_identity);
     v1::IdentityRecord mount;
@@ -155,7 +154,6 @@ TEST_F(ForcedStandaloneTest, ForceStandaloneInClosedCluster_ExistingIdentitiesSt
   EXPECT_EQ((*FindIdentity(**alone, 1))->name(), "web7");
   EXPECT_THAT(ReadSecurityState(**alone)->ended(), Not(Contains(1u)));
   EXPECT_FALSE(*MustClose(**alone));
-  EXPECT_EQ(*GetNumber(**alone, layout::kFormatVersionKey), layout::kFormatWithAuthority);
 }
 
 // A lost master may also have revoked such an identity.

@@ -137,7 +137,7 @@ TEST_F(MemberTablesTest, Open_StandaloneTables_AreCompleteAndMarkedReplicated) {
   const std::string crashed = Crash(dir_ / "data");
   auto read = ReadRocksDbTables(crashed);
   ASSERT_TRUE(read.ok()) << read.status();
-  EXPECT_EQ(GetNumber(**read, layout::kFormatVersionKey).value(), 2u);
+  EXPECT_EQ(GetLogPosition(**read).value(), kInitialLogPosition);
   EXPECT_EQ(AllRows(**read), AllRows(*tables));
   EXPECT_TRUE(HasReason(OpenRocksDbTables(crashed).status(), v1::INVALID));
 }
@@ -173,7 +173,6 @@ TEST_F(MemberTablesTest, RevertToStandalone_TablesHaveStandaloneFormat) {
   ASSERT_TRUE(RemoveConsensusLog(*files_, dir_ / "data").ok());
   auto alone = OpenRocksDbTables(dir_ / "data");
   ASSERT_TRUE(alone.ok()) << alone.status();
-  EXPECT_EQ(GetNumber(**alone, layout::kFormatVersionKey).value(), 1u);
   EXPECT_EQ(*(*alone)->Get(Table::kResults, layout::EncodeNumber(2)), "value");
   EXPECT_FALSE((*alone)->Get(Table::kMeta, layout::kLogPositionKey)->has_value());
   EXPECT_EQ(GetMasters(**alone)->masters_size(), 0);
@@ -311,8 +310,9 @@ TEST_F(CopiedTablesTest, BackupForARestore_OmitsTheMasterList) {
     return restored->Commit(changes);
   });
   ASSERT_TRUE(pieces.Add(Backup(*first_, BackupUse::kRestore)).ok());
-  EXPECT_EQ(pieces.Finish()->format_version(), 1u);
-  EXPECT_EQ(GetNumber(*restored, layout::kFormatVersionKey).value(), 1u);
+  EXPECT_EQ(pieces.Finish()->format_version(), layout::kPreviousFormatVersion);
+  EXPECT_EQ(GetNumber(*restored, layout::kFormatVersionKey).value(),
+            layout::kPreviousFormatVersion);
   EXPECT_FALSE(restored->Get(Table::kMeta, layout::kLogPositionKey)->has_value());
   EXPECT_EQ(GetMasters(*restored)->masters_size(), 0);
   EXPECT_EQ(GetMasters(*restored)->generation(), 1u);

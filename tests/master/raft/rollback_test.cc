@@ -117,17 +117,6 @@ TEST_F(RollbackTest, Follower_NewestDirectoryAgain_IsAccepted) {
   EXPECT_FALSE(masters_[Leader()].core->rollback().IsRolledBack(stale_, now_));
 }
 
-TEST_F(RollbackTest, Follower_OldCopyAndLeaderOfAnOlderRelease_IsRefused) {
-  delivers_ = [](MemberId, ConsensusCore::Message& message) {
-    message.rollback.reset();
-    return true;
-  };
-  posted_.clear();
-  Restart(stale_, old_copy_);
-  Step(20);
-  EXPECT_TRUE(IsRefused(stale_));
-}
-
 TEST_F(RollbackTest, Masters_LosePowerAndMessagesAtRandom_NoneIsRefused) {
   std::mt19937 random(1);
   delivers_ = [&](MemberId, ConsensusCore::Message&) { return random() % 10 != 0; };

@@ -76,10 +76,8 @@ TEST(InterleavedOperationsTest, ArchiveRuleWithoutColdAfter_KeepsTheOneSetMeanwh
   v1::SetArchiveRuleRequest cold = plain;
   cold.set_cold_after_seconds(3600);
   v1::MetaOp first, second;
-  *first.mutable_set_archive_rule() =
-      PlanArchiveRule(ns.tables(), KnownMasters::Standalone(), cold).value();
-  *second.mutable_set_archive_rule() =
-      PlanArchiveRule(ns.tables(), KnownMasters::Standalone(), plain).value();
+  *first.mutable_set_archive_rule() = PlanArchiveRule(ns.tables(), cold).value();
+  *second.mutable_set_archive_rule() = PlanArchiveRule(ns.tables(), plain).value();
   ns.Run(first);
   ns.Run(second);
   EXPECT_EQ(AllArchivePolicies(ns.tables())->at(0).archive().cold_after_seconds(), 3600u);

@@ -293,22 +293,6 @@ TEST_F(RetentionTest, InTheTrashBeforeItIsKeptForLonger_StaysThere) {
   EXPECT_EQ(ns_.ReasonRun(restore), v1::REASON_UNSPECIFIED);
 }
 
-TEST_F(RetentionTest, Tables_AreRefusedByOlderMastersFromThenOn) {
-  TinyNamespace fresh;
-  const auto format = [](TinyNamespace& ns) {
-    return GetNumber(ns.tables(), layout::kFormatVersionKey).value();
-  };
-  EXPECT_EQ(format(fresh), layout::kFormatStandalone);
-  EXPECT_EQ(format(ns_), layout::kFormatWithRetention);
-  ns_.Change([](KeyValueTransaction& tables) {
-    FormatForAuthority(tables);
-    EXPECT_TRUE(FormatForReplicated(tables).ok());
-  });
-  EXPECT_EQ(format(ns_), layout::kFormatWithRetention);
-  ns_.Change([](KeyValueTransaction& tables) { EXPECT_TRUE(FormatForStandalone(tables).ok()); });
-  EXPECT_EQ(format(ns_), layout::kFormatWithRetention);
-}
-
 TEST_F(RetentionTest, Sha256OfAChunk_IsNeverOverwritten) {
   const ChunkHandle handle(GetInode(ns_.tables(), InodeId(file_))->tail_handle());
   const auto note = [&](ChunkHandle chunk, const std::string& sha256) {
@@ -319,12 +303,9 @@ TEST_F(RetentionTest, Sha256OfAChunk_IsNeverOverwritten) {
     EXPECT_EQ(ns_.ReasonRun(op), v1::REASON_UNSPECIFIED);
   };
   note(ChunkHandle(999), "of one that is gone");
-  EXPECT_EQ(GetNumber(ns_.tables(), layout::kFormatVersionKey).value(),
-            layout::kFormatWithRetention);
   note(handle, "first");
   note(handle, "second");
   EXPECT_EQ((*FindChunk(ns_.tables(), handle))->sha256(), "first");
-  EXPECT_EQ(GetNumber(ns_.tables(), layout::kFormatVersionKey).value(), layout::kFormatWithDigests);
 }
 
 TEST_F(RetentionTest, DataLossUnderRetention_CanOnlyBeAcceptedByRoot) {

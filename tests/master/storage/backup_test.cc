@@ -185,13 +185,12 @@ TEST_F(BackupTest, ClosedCluster_OmitsCaAndReusesNoIdentityNumber) {
   invitation.set_role(v1::ROLE_SERVER);
   invitation.set_uses_left(1);
   const uint64_t last = names_.Run(op).id();
-  EXPECT_EQ(*GetNumber(names_.tables(), layout::kFormatVersionKey), 3u);
   Save(names_.tables(), path_);
   EXPECT_THAT(Bytes(), Not(HasSubstr("the key")));
 
   std::unique_ptr<DurableTables> tables = MakeMemoryTables();
   ASSERT_TRUE(Restore(*tables, path_).ok());
-  EXPECT_EQ(*GetNumber(*tables, layout::kFormatVersionKey), 1u);
+  EXPECT_EQ(*GetNumber(*tables, layout::kFormatVersionKey), layout::kPreviousFormatVersion);
   EXPECT_FALSE(FindAuthority(*tables)->has_value());
   EXPECT_TRUE(ReadIdentities(*tables)->empty());
   EXPECT_TRUE(ReadInvitations(*tables)->empty());
@@ -199,7 +198,7 @@ TEST_F(BackupTest, ClosedCluster_OmitsCaAndReusesNoIdentityNumber) {
   EXPECT_TRUE(*MustClose(*tables));
 }
 
-TEST_F(BackupTest, RetainedFiles_StayRetainedAndRequireNewerFormat) {
+TEST_F(BackupTest, RetainedFiles_StayRetained) {
   v1::MetaOp op;
   op.mutable_set_retention()->set_inode(2);
   op.mutable_set_retention()->set_keep_seconds(100);
@@ -212,7 +211,6 @@ TEST_F(BackupTest, RetainedFiles_StayRetainedAndRequireNewerFormat) {
 
   std::unique_ptr<DurableTables> tables = MakeMemoryTables();
   ASSERT_TRUE(Restore(*tables, path_).ok());
-  EXPECT_EQ(*GetNumber(*tables, layout::kFormatVersionKey), layout::kFormatWithRetention);
   EXPECT_EQ(*RetentionTime(*tables), *RetentionTime(names_.tables()));
   EXPECT_TRUE(CheckTables(*tables)->faults.empty());
   const uint64_t quota = GetInode(*tables, InodeId(2))->own_quota();

@@ -14,10 +14,10 @@ CHECKOUT = Path(__file__).resolve().parents[3]
 RELEASE = (CHECKOUT / "VERSION").read_text().strip()
 
 
-# Who speaks 5 can take part in a closed cluster.
 @pytest.mark.slow
-@pytest.mark.parametrize("versions, closed", [("1-1", False), ("1-5", True)])
-def test_a_cluster_in_the_middle_of_an_upgrade(make_cluster, versions, closed):
+@pytest.mark.parametrize("closed", [False, True])
+def test_a_cluster_in_the_middle_of_an_upgrade_to_the_next_release(make_cluster, closed):
+    versions = "15-16"
     cluster = make_cluster(mounts=2, closed=closed)
     written = b""
     with open(cluster.m / "log", "ab", buffering=0) as log:
@@ -45,9 +45,10 @@ def test_a_cluster_in_the_middle_of_an_upgrade(make_cluster, versions, closed):
     cluster.wait_healthy()
 
 
-def test_a_far_version_is_refused_with_both_named(make_cluster, tmp_path):
+@pytest.mark.parametrize("versions, release", [("1-13", "0.5.0"), ("16-17", "protocol 17")])
+def test_a_far_version_is_refused_with_both_named(make_cluster, tmp_path, versions, release):
     cluster = make_cluster(mounts=0, chunkservers=1, closed=False)
-    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="15-16")
+    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL=versions)
     server = run(
         EMULATING_APPENDFS.with_name("appendfs-chunkserver"), "--data-dir", tmp_path / "d",
         "--listen", f"127.0.0.1:{free_port()}", "--http", "none", check=False, env=far,
@@ -55,12 +56,13 @@ def test_a_far_version_is_refused_with_both_named(make_cluster, tmp_path):
     command = run(EMULATING_APPENDFS, "ls", "/", check=False, env=far)
     for said in (server, command):
         assert said.returncode != 0
-        assert "protocol 15-16" in said.stderr and "1-14" in said.stderr, said.stderr
+        for part in (release, f"AppendFS {RELEASE}", "upgrade the older one"):
+            assert part in said.stderr, said.stderr
 
 
 def test_installed_programs_ignore_the_variable_of_the_emulation(make_cluster) -> None:
     cluster = make_cluster(mounts=0, chunkservers=1, closed=False)
-    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="15-16")
+    far = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="16-17")
     assert run(APPENDFS, "ls", "/", env=far, check=False).returncode == 0
 
 
@@ -76,21 +78,33 @@ def test_release_is_the_same_everywhere() -> None:
     assert f'"{RELEASE}"' in (CHECKOUT / "packaging/kubernetes/kustomization.yaml").read_text()
 
 
-@pytest.mark.slow
-def test_admin_commands_show_mixed_releases_also_after_a_master_restart(make_cluster) -> None:
-    cluster = make_cluster(mounts=1)
-    assert f" version: {RELEASE}\n" in cluster.cli("admin", "status", check=False).stdout
+def test_cluster_version_waits_for_the_last_server_and_then_refuses_older_ones(
+        make_cluster) -> None:
+    cluster = make_cluster(mounts=1, closed=False, settings={"APPENDFS_PROTOCOL": "14-14"})
+    assert cluster.admin_status()["cluster_version"] is None
+    for name in ("cs2", "cs3", "master"):
+        restart_as(cluster, name, "14-15")
+    last = f"chunkserver {cluster.process('cs1')['address']}"
+    held = {"current": 11, "available": 12, "held_back_by": [last]}
+    wait_until(lambda: cluster.admin_status()["cluster_version"] == held)
+    assert last in cluster.cli("admin", "status", check=False).stdout
 
-    restart_as(cluster, "cs1", "1-10")
-    cluster.kill("master")
-    cluster.restart("master")
-    wait_until(lambda: cluster.admin_status()["versions"] == [
-        {"version": "0.1.0", "masters": 0, "chunkservers": 1, "clients": 0},
-        {"version": RELEASE, "masters": 1, "chunkservers": 2, "clients": 1},
-    ])
+    # A server that is down may still run the previous release.
+    cluster.kill("cs1")
+    restart_as(cluster, "master", "14-15")
+    wait_until(lambda: cluster.admin_status()["cluster_version"] == held)
+
+    restart_as(cluster, "cs1", "14-15")
+    raised = {"current": 12, "available": 12, "held_back_by": []}
+    wait_until(lambda: cluster.admin_status()["cluster_version"] == raised)
     cluster.wait_healthy()
-    status = cluster.cli("admin", "status").stdout
-    assert "version: mixed" in status and "0.1.0: 0 masters, 1 chunkserver, 0 clients" in status
-    for listing, expected in (("servers", ["0.1.0", RELEASE, RELEASE]), ("sessions", [RELEASE])):
-        assert sorted(row["version"] for row in cluster.json("admin", listing)) == expected
-        assert RELEASE in cluster.cli("admin", listing).stdout
+    assert "upgrade:" not in cluster.cli("admin", "status").stdout
+    assert cluster.admin_status()["versions"] == [
+        {"version": RELEASE, "masters": 1, "chunkservers": 3, "clients": 1}]
+
+    older = run(
+        EMULATING_APPENDFS.with_name("appendfs-chunkserver"), "--data-dir", cluster.dir / "older",
+        "--listen", f"127.0.0.1:{free_port()}", "--http", "none", check=False,
+        env=environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="14-14"),
+    )
+    assert older.returncode != 0 and "cluster version has been raised" in older.stderr

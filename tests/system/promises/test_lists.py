@@ -1,4 +1,4 @@
-"""Nothing that is in `lists/` goes away: flags, verbs, keys of JSON, settings, paths, metrics."""
+"""Nothing that is in `lists/` goes away by accident: flags, verbs, JSON keys, settings, metrics."""
 
 from pathlib import Path
 
@@ -17,7 +17,7 @@ def found(tmp_path_factory: pytest.TempPathFactory) -> dict[str, set[str]]:
 @pytest.mark.parametrize("topic", sorted(promised()))
 def test_what_was_promised_is_there(found: dict[str, set[str]], topic: str) -> None:
     missing = sorted(promised()[topic] - found[topic])
-    assert not missing, "programs may rely on what is gone: keep it under that name"
+    assert not missing, "keep it, or remove it from the list with an upgrade step in the changelog"
 
 
 def test_mount_options_are_taken() -> None:

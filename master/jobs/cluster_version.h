@@ -1,0 +1,31 @@
+#pragma once
+
+#include "master/base/known_masters.h"
+#include "master/chunks/chunk_manager.h"
+#include "master/jobs/leader_job.h"
+#include "master/tables/meta_log.h"
+#include "proto/admin.pb.h"
+
+namespace appendfs {
+
+// Returns the cluster version, and the servers that keep the leader from raising it. A server that
+// has not reported to this leader may run any release, so it is one of them.
+absl::StatusOr<v1::ClusterVersion> FindClusterVersion(const KeyValueReader& tables,
+                                                      const v1::ListMastersResponse& masters,
+                                                      const v1::ListServersResponse& servers);
+
+// Raises the cluster version once no server holds it back. That ends the way back to the previous
+// release.
+class ClusterVersionJob final : public LeaderJob {
+ public:
+  ClusterVersionJob(const MetaLog& log, const KnownMasters& masters, const ChunkManager& chunks)
+      : log_(log), masters_(masters), chunks_(chunks) {}
+  absl::StatusOr<JobStep> Step() override;
+
+ private:
+  const MetaLog& log_;
+  const KnownMasters& masters_;
+  const ChunkManager& chunks_;
+};
+
+}  // namespace appendfs
