@@ -6,6 +6,8 @@
 
 namespace appendfs {
 
+inline constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+
 // Returns the length in bytes of the first character of `text`, which must not be empty, or 0 if it
 // is not valid UTF-8 (Unicode 15, table 3-7: no surrogates, no overlong forms, nothing above
 // U+10FFFF).

@@ -1,10 +1,8 @@
 #include "common/config/config_file.h"
 
-#include <algorithm>
 #include <cstdlib>
 #include <string_view>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "common/config/config_syntax.h"
@@ -13,20 +11,23 @@
 #include "common/str_cat.h"
 #include "common/util/address.h"
 #include "common/util/suggest.h"
-#include "common/util/text_lines.h"
 
 namespace appendfs {
 namespace {
-
-std::string_view Trim(std::string_view text) {
-  return FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
-}
 
 // Returns true for a list such as [A, B], but not for addresses such as [::1]:9400,m2:9400.
 bool BeginsList(std::string_view text) {
   // A join token and a mount's source have a slash after their addresses.
   const std::string_view first = text.substr(0, text.find_first_of(",/"));
   return text.starts_with('[') && !ParseAddress(first, kMasterPort, AddressUse::kListen).ok();
+}
+
+// Returns true for "/a /b" and for the punctuation of word processors. Taken literally, such a
+// value would start a server in a new, empty directory.
+bool IsAmbiguous(std::string_view text) {
+  const auto has = [text](std::string_view part) { return text.find(part) != text.npos; };
+  return (text.starts_with('/') && has(" /")) ||
+         (!text.starts_with('"') && (has("\u201C") || has("\u00A0")));
 }
 
 std::vector<std::string> Values(std::string_view text) {
@@ -36,16 +37,8 @@ std::vector<std::string> Values(std::string_view text) {
     text.remove_prefix(1);
     if (text.ends_with(']')) text.remove_suffix(1);
   }
-  const bool quoted = text.starts_with('"') || text.starts_with('\'');
-  if (!list && !quoted) {
-    // "/a /b" is two directories. If any word does not start with a slash, the spaces are part of a
-    // single value.
-    std::vector<std::string> words = absl::StrSplit(ToAbsl(text), ' ', absl::SkipEmpty());
-    const bool paths = std::all_of(words.begin(), words.end(),
-                                   [](const std::string& word) { return word.starts_with('/'); });
-    return paths ? words : std::vector<std::string>{std::string(text)};
-  }
-  while (!Trim(text).empty()) {
+  if (!list && !text.starts_with('"') && !text.starts_with('\'')) return {std::string(text)};
+  while (!StripSpace(text).empty()) {
     if (std::string value = TakeConfigValue(text, ","); !value.empty()) values.push_back(value);
     if (text.starts_with(',')) text.remove_prefix(1);
   }
@@ -92,7 +85,7 @@ std::string ConfigFile::LocationOf(const std::string& option) const {
 std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const {
   const auto content = ReadInput(input, app_.get_config_ptr()->as<std::string>());
   if (!content.ok()) throw CLI::ConfigError(std::string(content.status().message()));
-  const std::vector<std::string> lines = TextLines(*content);
+  const std::vector<std::string> lines = absl::StrSplit(*content, '\n');
   std::vector<CLI::ConfigItem> items;
   std::vector<std::string> section;
   for (size_t i = 0; i < lines.size(); ++i) {
@@ -100,18 +93,18 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
     auto refuse = [&](std::string_view why) {
       throw CLI::ConfigError(StrCat(FormatLocation(number), ": ", why));
     };
-    const std::string text = ConfigLineText(lines[i]);
+    const std::string text(ConfigLineText(lines[i]));
     if (text.empty()) continue;
     const size_t equals = text.find('=');
     if (text.starts_with('[') && text.ends_with(']') && equals == std::string::npos) {
-      const std::string name(Trim(std::string_view(text).substr(1, text.size() - 2)));
+      const std::string name(StripSpace(std::string_view(text).substr(1, text.size() - 2)));
       section.clear();
       if (name != "default" && name != app_.get_name()) section = absl::StrSplit(name, '.');
       continue;
     }
 
     std::vector<std::string> parents = absl::StrSplit(text.substr(0, equals), '.');
-    const std::string name = ConfigName(parents.back());
+    const std::string name(StripSpace(parents.back()));
     parents.pop_back();
     parents.insert(parents.begin(), section.begin(), section.end());
     const CLI::App* const owner = Owner(app_, parents);
@@ -120,10 +113,9 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
                     "]: write lines as NAME = VALUE"));
     const CLI::Option* const option = owner->get_option_no_throw(StrCat("--", name));
     if (option == nullptr || !option->get_configurable()) {
-      const std::string_view word =
-          FromAbsl(absl::StripAsciiWhitespace(text)).substr(0, text.find(' '));
-      if (equals == std::string::npos && owner->get_option_no_throw(StrCat("--", ConfigName(word))))
-        refuse(StrCat("'", text, "' has no equals sign: write ", ConfigName(word), " = VALUE"));
+      const std::string word = text.substr(0, text.find(' '));
+      if (equals == std::string::npos && owner->get_option_no_throw(StrCat("--", word)))
+        refuse(StrCat("'", text, "' has no equals sign: write ", word, " = VALUE"));
       const std::string suggestion = SuggestName(name, OptionNames(*owner));
       refuse(StrCat("'", name, "' is not an option of ", app_.get_name(),
                     suggestion.empty() ? "" : StrCat("; did you mean '", suggestion, "'?")));
@@ -133,9 +125,13 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
       refuse(StrCat("'", name, "' needs a value: write ", name, " = VALUE"));
 
     std::string value =
-        equals == std::string::npos ? "true" : std::string(Trim(text.substr(equals + 1)));
+        equals == std::string::npos ? "true" : std::string(StripSpace(text.substr(equals + 1)));
     while (BeginsList(value) && !value.ends_with(']') && i + 1 < lines.size())
       value += StrCat(" ", ConfigLineText(lines[++i]));
+    if (IsAmbiguous(value))
+      refuse(StrCat("the value of '", name,
+                    "' has a space between paths, a no-break space or a "
+                    "typographic quote: write one value as \"A\", and several as [A, B]"));
     std::vector<std::string> values = Values(value);
     std::erase(values, "");
     if (values.empty() || (parents.empty() && SetByEnvironment(name))) continue;

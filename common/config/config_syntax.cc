@@ -3,21 +3,19 @@
 #include <algorithm>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/str_replace.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
-namespace {
-
-constexpr std::string_view kVariable = "appendfs-";
 
 std::string_view StripSpace(std::string_view text) {
   return FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
 }
 
-// Returns `text` without its comment. A # starts a comment only at the start of a word, and a quote
-// opens only at the start of a value, so /data/a#b and /srv/o'brien are ordinary paths.
-std::string_view WithoutComment(std::string_view text) {
+// A # starts a comment only at the start of a word, and a quote opens only at the start of a value,
+// so /data/a#b and /srv/o'brien are ordinary paths.
+std::string_view ConfigLineText(std::string_view line) {
+  const std::string_view text = StripSpace(line);
+  if (text.starts_with(';')) return "";
   char quote = '\0';
   for (size_t i = 0; i < text.size(); ++i) {
     const bool begins = i == 0 || absl::ascii_isspace(static_cast<unsigned char>(text[i - 1]));
@@ -30,25 +28,7 @@ std::string_view WithoutComment(std::string_view text) {
       quote = text[i];
     }
   }
-  return StripSpace(text);
-}
-
-}  // namespace
-
-std::string ConfigLineText(const std::string& line) {
-  const std::string plain =
-      absl::StrReplaceAll(line, {{"\u201C", "\""}, {"\u201D", "\""}, {"\u00A0", " "}});
-  const std::string_view text = WithoutComment(plain);
-  return text.starts_with(';') ? "" : std::string(text);
-}
-
-std::string ConfigName(std::string_view written) {
-  std::string name = absl::AsciiStrToLower(ToAbsl(StripSpace(written)));
-  std::erase_if(name, [](char c) { return c == '"' || c == '\''; });
-  std::replace(name.begin(), name.end(), '_', '-');
-  name.erase(0, std::min(name.find_first_not_of('-'), name.size()));
-  if (name.starts_with(kVariable)) name.erase(0, kVariable.size());
-  return name;
+  return text;
 }
 
 std::string TakeConfigValue(std::string_view& text, std::string_view ends) {

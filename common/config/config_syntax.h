@@ -8,12 +8,10 @@ namespace appendfs {
 // The syntax of a line NAME = VALUE, which the programs' configuration files (config_file.h) and
 // the archive file share.
 
-// Returns the line without its comment and the surrounding whitespace, and with ASCII in place of
-// the typographic quotes and non-breaking spaces of word processors.
-std::string ConfigLineText(const std::string& line);
+std::string_view StripSpace(std::string_view text);
 
-// Normalizes a name: "Data_Dir", "--data-dir" and "APPENDFS_DATA_DIR" all become data-dir.
-std::string ConfigName(std::string_view written);
+// Returns the line without its comment and the surrounding whitespace.
+std::string_view ConfigLineText(std::string_view line);
 
 // Removes one value from the front of `text` and returns it. The value is either quoted, or extends
 // to the first character that is in `ends`.

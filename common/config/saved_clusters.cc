@@ -6,12 +6,12 @@
 #include <iterator>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_split.h"
 #include "common/config/user_config.h"
 #include "common/os/small_input.h"
 #include "common/str_cat.h"
 #include "common/utf8.h"
 #include "common/util/address.h"
-#include "common/util/text_lines.h"
 
 namespace appendfs {
 namespace {
@@ -52,7 +52,7 @@ absl::StatusOr<ClusterFile> ReadClusterFile(const std::string& path) {
   APPENDFS_ASSIGN_OR_RETURN(const std::string text, ReadInput(file, path));
   if (!file.is_open() || file.bad())
     return MakeError(v1::ACCESS_DENIED, StrCat(path, ": cannot be read"));
-  for (std::string& line : TextLines(text)) read.lines.push_back({std::move(line), ""});
+  for (const auto line : absl::StrSplit(text, '\n')) read.lines.push_back({std::string(line), ""});
   if (!read.lines.empty() && read.lines.back().text.empty()) read.lines.pop_back();
 
   for (size_t i = 0; i < read.lines.size(); ++i) {

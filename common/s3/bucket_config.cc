@@ -7,10 +7,10 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
 #include "common/config/config_syntax.h"
 #include "common/os/small_input.h"
 #include "common/str_cat.h"
-#include "common/util/text_lines.h"
 
 namespace appendfs {
 namespace {
@@ -32,18 +32,17 @@ bool IsAlphanumericOr(std::string_view text, std::string_view others) {
 absl::StatusOr<ConfigValues> ParseValues(std::string_view text, const std::string& path) {
   ConfigValues values;
   int number = 0;
-  for (const std::string& raw : TextLines(text)) {
+  for (const auto raw : absl::StrSplit(ToAbsl(text), '\n')) {
     ++number;
-    const std::string line = ConfigLineText(raw);
+    const std::string_view line = ConfigLineText(FromAbsl(raw));
     if (line.empty()) continue;
     const size_t equals = line.find('=');
-    const std::string name = ConfigName(line.substr(0, equals));
+    const std::string name(StripSpace(line.substr(0, equals)));
     if (equals == line.npos || std::ranges::count(kConfigNames, name) == 0)
       return MakeError(v1::INVALID,
                        StrCat(path, ":", number, ": expected NAME = VALUE, with one of the names ",
                               absl::StrJoin(kConfigNames, ", ")));
-    std::string whole = line.substr(equals + 1);
-    absl::StripAsciiWhitespace(&whole);
+    const std::string whole(StripSpace(line.substr(equals + 1)));
     std::string_view rest = whole;
     const std::string value = TakeConfigValue(rest, "");
     // A command may begin with a quoted word.

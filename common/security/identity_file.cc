@@ -1,5 +1,7 @@
 #include "common/security/identity_file.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <charconv>
 #include <optional>
@@ -15,7 +17,6 @@
 #include "common/security/external_pki.h"
 #include "common/str_cat.h"
 #include "common/util/address_list.h"
-#include "common/util/text_lines.h"
 
 namespace appendfs {
 namespace {
@@ -133,8 +134,8 @@ struct Head {
 
 Head ReadHead(std::string_view text) {
   Head head;
-  for (const std::string& line : TextLines(text)) {
-    if (line.starts_with(kPemBegin)) break;
+  for (const auto line : absl::StrSplit(ToAbsl(text), '\n')) {
+    if (FromAbsl(line).starts_with(kPemBegin)) break;
     const std::pair<std::string, std::string> parts = absl::StrSplit(line, absl::MaxSplits(':', 1));
     const auto value = absl::StripAsciiWhitespace(parts.second);
     if (parts.first == kMasters) head.masters = std::string(value);
@@ -155,7 +156,10 @@ absl::StatusOr<std::string> ReadPrivately(FileSystem& files, const std::string& 
         "this user cannot read the identity file; run the command as its owner, or join to get "
         "your own identity");
   APPENDFS_RETURN_IF_ERROR(file.status());
-  APPENDFS_ASSIGN_OR_RETURN(std::string text, ReadInputFile(files, path));
+  absl::StatusOr<std::string> text = ReadInputFile(files, path);
+  if (HasReason(text.status(), v1::INVALID))
+    return MakeError(v1::INVALID, StrCat(text.status().message(), "; if it is damaged, ", kRemedy));
+  APPENDFS_RETURN_IF_ERROR(text.status());
   APPENDFS_ASSIGN_OR_RETURN(const bool is_open, (*file)->IsOpenToOthers());
   if (!is_open) return text;
   return refuse(
@@ -189,6 +193,7 @@ absl::StatusOr<StoredIdentity> ReadIdentityFile(FileSystem& files, const std::st
 
 std::string MastersInFile(FileSystem& files, const std::string& path) {
   const absl::StatusOr<std::string> text = ReadInputFile(files, path);
+  LOG_IF(WARNING, HasReason(text.status(), v1::INVALID)) << text.status().message();
   return text.ok() ? ReadHead(*text).masters : "";
 }
 

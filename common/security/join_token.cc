@@ -12,6 +12,7 @@
 #include "common/security/secrets.h"
 #include "common/security/subject.h"
 #include "common/str_cat.h"
+#include "common/utf8.h"
 #include "common/util/address.h"
 
 namespace appendfs {
@@ -49,6 +50,8 @@ absl::StatusOr<JoinToken> ParseJoinToken(std::string_view text) {
                      StrCat("invalid join token: ", why,
                             "; use the whole line that 'appendfs admin invite' printed"));
   };
+  // An environment variable or a Kubernetes Secret may have been filled from a file.
+  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   text = FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
   if (text.starts_with(kVariable)) text.remove_prefix(kVariable.size());
   if (text.empty()) return wrong("it is empty");

@@ -11,7 +11,6 @@ common_util_sources = files(
   'low_priority_executor.cc',
   'suggest.cc',
   'units.cc',
-  'text_lines.cc',
   'thread_executor.cc',
   'time_parser.cc',
   'worker_pool.cc')

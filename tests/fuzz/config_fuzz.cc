@@ -56,13 +56,10 @@ bool FuzzConfigFile(std::string_view bytes) {
 }
 
 std::vector<std::string> ConfigFileSeeds() {
-  std::string utf16 = "\xFF\xFE";
-  for (const char c : std::string_view("listen = a:1\r\n")) utf16 += {c, '\0'};
-  return {"# comment\ndata-dir = /a /b\nlisten = [::]:9400 # all\nverbose\n",
-          "[default]\nAPPENDFS_DATA_DIR = [\"/a,b\",\n  '/c' ]\n; note\n[admin]\nmaster = m1\n",
+  return {"# comment\ndata-dir = /a,/b\nlisten = [::]:9400 # all\nverbose\n",
+          "[default]\ndata-dir = [\"/a,b\",\n  '/c' ]\n; note\n[admin]\nmaster = m1\n",
           "\xEF\xBB\xBF"
-          "admin.master = \u201Cm1\u201D\r--listen=\n",
-          utf16};
+          "admin.master = \"m1\"\r\nlisten=\n"};
 }
 
 bool FuzzQuantity(std::string_view text) {

@@ -84,7 +84,7 @@ TEST_F(ConfigFileTest, QuotesListsAndSections_TomlSyntaxIsAccepted) {
 }
 
 TEST_F(ConfigFileTest, SeveralDirectories_InEveryUsualForm) {
-  for (const char* line : {"data-dir = /a /b\n", "data-dir = /a,/b\n", "data-dir = [/a, /b]\n",
+  for (const char* line : {"data-dir = /a,/b\n", "data-dir = [/a, /b]\n",
                            "data-dir = \"/a\", \"/b\"\n", "data-dir = /a\ndata-dir = /b\n"}) {
     data_dirs_.clear();
     EXPECT_EQ(Read(line), "") << line;
@@ -92,25 +92,34 @@ TEST_F(ConfigFileTest, SeveralDirectories_InEveryUsualForm) {
   }
 }
 
-TEST_F(ConfigFileTest, AnyEncodingOrLineEnding_IsRead) {
-  std::string utf16 = "\xFF\xFE";
-  for (const char c : std::string("listen = h:1\r\n")) utf16 += {c, '\0'};
-  for (const std::string& bytes :
-       {std::string("\xEF\xBB\xBFlisten = h:1\n"), std::string("listen=h:1\r\n"),
-        std::string("# a comment\rlisten=h:1\r"), std::string("Listen = \u201Ch:1\u201D"),
-        std::string("\tAPPENDFS_LISTEN=h:1"), std::string("listen\u00A0=\u00A0h:1"), utf16}) {
+TEST_F(ConfigFileTest, ByteOrderMarkOrCrlf_IsRead) {
+  for (const char* bytes : {"\xEF\xBB\xBFlisten = h:1\n", "# a comment\r\n\tlisten=h:1\r\n"}) {
     listen_.clear();
-    EXPECT_EQ(Read(bytes), "") << testing::PrintToString(bytes);
-    EXPECT_EQ(listen_, "h:1") << testing::PrintToString(bytes);
+    EXPECT_EQ(Read(bytes), "") << bytes;
+    EXPECT_EQ(listen_, "h:1") << bytes;
   }
 }
 
-TEST_F(ConfigFileTest, BigEndianUtf16WithASurrogatePair_IsConverted) {
-  std::string bytes;
-  for (const char16_t unit : std::u16string(u"\uFEFFlisten = \u00E4\u20AC\U0001F600\n"))
-    bytes += {static_cast<char>(unit >> 8), static_cast<char>(unit)};
-  EXPECT_EQ(Read(bytes), "");
-  EXPECT_EQ(listen_, "\u00E4\u20AC\U0001F600");
+TEST_F(ConfigFileTest, Utf16OrLoneCarriageReturn_NamesFileCauseAndRemedy) {
+  std::string utf16;
+  for (const char c : std::string("listen = h:1\r\n")) utf16 += {c, '\0'};
+  for (const auto& [bytes, cause] : {std::pair(utf16, "NUL byte"),
+                                     {"\xFF\xFE" + utf16, "UTF-16"},
+                                     {"# a comment\rlisten=h:1\r", "carriage return"}})
+    EXPECT_THAT(Read(bytes), testing::AllOf(HasSubstr(StrCat(path_, ": ")), HasSubstr(cause),
+                                            HasSubstr("save it as UTF-8")));
+}
+
+TEST_F(ConfigFileTest, OtherSpellingOfAName_IsRefused) {
+  for (const char* line : {"Data_Dir = /a", "APPENDFS_DATA_DIR=/a", "--data-dir=/a"})
+    EXPECT_THAT(Read(line), HasSubstr("is not an option")) << line;
+}
+
+TEST_F(ConfigFileTest, AmbiguousValue_IsRefusedUnlessQuoted) {
+  for (const char* line : {"data-dir = /a /b", "data-dir = \u201C/a\u201D", "data-dir =\u00A0/a"})
+    EXPECT_THAT(Read(line), HasSubstr("several as [A, B]")) << line;
+  EXPECT_EQ(Read("data-dir = \"/a /b\""), "");
+  EXPECT_THAT(data_dirs_, ElementsAre("/a /b"));
 }
 
 TEST_F(ConfigFileTest, ApostropheInAName_OpensNoQuotes) {

@@ -77,8 +77,8 @@ TEST(BucketConfig, Valid_IsNormalised) {
 
 TEST(BucketConfig, CommentsQuotesAndNames_AreAsInTheOtherFiles) {
   const BucketConfig config = ParseBucketConfig(
-                                  "endpoint = http://s3.test  # local\nBucket = b\n"
-                                  "access_key = 'A'\nsecret-key = a#b= # rotated in May\n",
+                                  "endpoint = http://s3.test  # local\nbucket = b\n"
+                                  "access-key = 'A'\nsecret-key = a#b= # rotated in May\n",
                                   "f")
                                   .value();
   EXPECT_EQ(config.host, "s3.test");
@@ -94,6 +94,7 @@ TEST(BucketConfig, Invalid_NamesTheCauseButNoValue) {
         {"bucket = b/c\nendpoint = http://s3.test\n", "prefix"},
         {"bucket = b\nendpoint = http://s3.test\nprefix = a/../b\n", "prefix"},
         {"hush\n", "f:1:"},
+        {"secret_key = hush\n", "secret-key"},
         {"secret-key = hush\n", "twice"},
         {"bucket = b\nendpoint = http://s3.test\ncredential-process = hush\n", "either"},
         {"bucket = b\nendpoint = http://s3.test\nproxy = socks5://a:hush@p\n", "proxy"},

@@ -129,6 +129,17 @@ TEST_F(IdentityFileTest, Read_Damaged_NamesTheCauseAndTheRemedy) {
   EXPECT_THAT(ReadError(v1::INVALID), HasSubstr("'state'"));
 }
 
+TEST_F(IdentityFileTest, Read_ByteOrderMarkAndCrlf_AreAcceptedButNotNul) {
+  ASSERT_TRUE(WriteIdentityFile(*files_, path_, stored_).ok());
+  const std::string whole = ReadWholeFile(*files_, path_).value();
+  std::string windows = "\xEF\xBB\xBF";
+  for (const char c : whole) windows += c == '\n' ? std::string("\r\n") : std::string(1, c);
+  Write(path_, windows);
+  EXPECT_EQ(ReadIdentityFile(*files_, path_).value().masters, stored_.masters);
+  Write(path_, whole + '\0');
+  EXPECT_THAT(ReadError(v1::INVALID), HasSubstr("NUL byte"));
+}
+
 TEST_F(IdentityFileTest, Read_LinesOfALaterRelease_AreIgnored) {
   ASSERT_TRUE(WriteIdentityFile(*files_, path_, stored_).ok());
   Replace("state: 0", "grants: none\nstate: 4 ended 1,2");

@@ -5,9 +5,11 @@
 
 #include <memory>
 #include <optional>
+#include <sstream>
 #include <string>
 
 #include "common/os/file_system.h"
+#include "common/os/small_input.h"
 #include "common/security/secrets.h"
 #include "common/str_cat.h"
 #include "tests/common/temp_dir.h"
@@ -23,7 +25,8 @@ const std::string kHash(43, 'h');
 TEST(JoinToken, Parse_WhatWasPrinted_IsTheSame) {
   const std::string secret = NewSecret();
   const std::string text = ToText({"m1:9400,m2:9400", kHash, secret});
-  for (const std::string& given : {text, "APPENDFS_JOIN=" + text, "  " + text + "\r\n"}) {
+  for (const std::string& given :
+       {text, "APPENDFS_JOIN=" + text, "  " + text + "\r\n", "\xEF\xBB\xBF" + text + "\r"}) {
     const absl::StatusOr<JoinToken> line = ParseJoinToken(given);
     ASSERT_TRUE(line.ok()) << line.status();
     EXPECT_EQ(line->masters, "m1:9400,m2:9400");
@@ -63,6 +66,30 @@ TEST(JoinToken, From_LineOrFile_IsRead) {
   ASSERT_TRUE(ReplaceFile(*files, path, StrCat("APPENDFS_JOIN=", text, "\n")).ok());
   EXPECT_EQ(ToText(LoadJoinToken(*files, path).value().value()), text);
   EXPECT_TRUE(HasReason(LoadJoinToken(*files, "m1").status(), v1::INVALID));
+}
+
+TEST(JoinToken, FileOrStream_WithByteOrderMarkAndCrlf_IsRead) {
+  const TempDir dir;
+  const std::unique_ptr<FileSystem> files = MakePosixFileSystem();
+  const std::string text = StrCat("m1:9400/", kHash, "/s"), path = dir / "join";
+  const std::string bytes = StrCat("\xEF\xBB\xBF", "APPENDFS_JOIN=", text, "\r\n");
+  ASSERT_TRUE(ReplaceFile(*files, path, bytes).ok());
+  EXPECT_EQ(ToText(LoadJoinToken(*files, path).value().value()), text);
+  std::istringstream input(bytes);
+  EXPECT_EQ(ToText(ParseJoinToken(ReadInput(input, "input", '\n').value()).value()), text);
+}
+
+TEST(JoinToken, FileOrStream_InUtf16_NamesTheCause) {
+  const TempDir dir;
+  const std::unique_ptr<FileSystem> files = MakePosixFileSystem();
+  const std::string path = dir / "join";
+  std::string bytes = "\xFF\xFE";
+  for (const char c : StrCat("m1:9400/", kHash, "/s\r\n")) bytes += {c, '\0'};
+  ASSERT_TRUE(ReplaceFile(*files, path, bytes).ok());
+  std::istringstream input(bytes);
+  for (const absl::Status& status :
+       {LoadJoinToken(*files, path).status(), ReadInput(input, path, '\n').status()})
+    EXPECT_THAT(std::string(status.message()), HasSubstr(path + ": has a NUL byte, as UTF-16"));
 }
 
 TEST(JoinToken, InvitedRole_IsReadFromThePrefixOfTheSecret) {

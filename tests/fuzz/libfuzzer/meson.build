@@ -65,7 +65,6 @@ fuzzed_sources = files(
   '../../../common/util/failure_domain.cc',
   '../../../common/util/suggest.cc',
   '../../../common/util/units.cc',
-  '../../../common/util/text_lines.cc',
   '../../../master/state/format.cc',
   '../../../master/state/log_listing.cc',
   '../../../master/state/lost_names.cc',
