@@ -9,16 +9,6 @@
 namespace appendfs {
 namespace {
 
-// Returns the code point of `character`, which must be one valid UTF-8 sequence.
-uint32_t CodePointOf(std::string_view character) {
-  const auto first = static_cast<uint8_t>(character[0]);
-  if (character.size() == 1) return first;
-  uint32_t point = first & (0x7fu >> character.size());
-  for (const char next : character.substr(1))
-    point = point << 6 | (static_cast<uint8_t>(next) & 0x3fu);
-  return point;
-}
-
 // Returns true for C0 and C1 controls, DEL, line and paragraph separators, and the characters with
 // the Unicode property Bidi_Control.
 bool IsControl(uint32_t point) {
@@ -34,10 +24,9 @@ std::string ReplaceControls(std::string_view text, Escape escape) {
   std::string out;
   out.reserve(valid.size());
   for (std::string_view rest = valid; !rest.empty();) {
-    const auto first = static_cast<uint8_t>(rest[0]);
-    const size_t length = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+    const auto [point, length] = DecodeUtf8(rest);
     const std::string_view character = rest.substr(0, length);
-    if (IsControl(CodePointOf(character)))
+    if (IsControl(point))
       escape(character, out);
     else
       out += character;
@@ -65,7 +54,7 @@ std::string EscapeControls(std::string_view text, std::string_view kept) {
 
 std::string EscapeControlsInJson(std::string_view json) {
   return ReplaceControls(json, [](std::string_view character, std::string& out) {
-    const uint32_t point = CodePointOf(character);
+    const uint32_t point = DecodeUtf8(character).value;
     // JSON strings cannot contain raw C0 controls, so this character is white space between values.
     if (point < 0x20)
       out += character;

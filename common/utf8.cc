@@ -1,6 +1,6 @@
 #include "common/utf8.h"
 
-#include <cstddef>
+#include <bit>
 #include <cstdint>
 
 #include "absl/strings/escaping.h"
@@ -8,32 +8,29 @@
 
 namespace appendfs {
 
-size_t Utf8Length(std::string_view text) {
-  const auto byte = [&](size_t at) { return static_cast<uint8_t>(text[at]); };
-  const uint8_t first = byte(0);
-  if (first < 0x80) return 1;
-  size_t bytes = 0;
-  uint8_t low = 0x80, high = 0xbf;  // valid range of the character's second byte
-  if (first >= 0xc2 && first <= 0xdf) {
-    bytes = 2;
-  } else if (first >= 0xe0 && first <= 0xef) {
-    bytes = 3;
-    if (first == 0xe0) low = 0xa0;
-    if (first == 0xed) high = 0x9f;
-  } else if (first >= 0xf0 && first <= 0xf4) {
-    bytes = 4;
-    if (first == 0xf0) low = 0x90;
-    if (first == 0xf4) high = 0x8f;
+DecodedChar DecodeUtf8(std::string_view text) {
+  const auto first = static_cast<uint8_t>(text[0]);
+  if (first < 0x80) return {first, 1};
+  const auto length = static_cast<size_t>(std::countl_one(first));
+  if (length == 1 || length > text.size()) return {};
+  char32_t value = first & (0x7fu >> length);
+  for (const char next : text.substr(1, length - 1)) {
+    if ((next & 0xc0) != 0x80) return {};
+    value = value << 6 | (next & 0x3f);
   }
-  if (bytes == 0 || text.size() < bytes || byte(1) < low || byte(1) > high) return 0;
-  for (size_t at = 2; at < bytes; ++at)
-    if (byte(at) < 0x80 || byte(at) > 0xbf) return 0;
-  return bytes;
+  if (value > 0x10ffff || (value >= 0xd800 && value < 0xe000)) return {};
+  return {value, static_cast<size_t>(EncodedLength(value)) == length ? length : 0};
+}
+
+void AppendUtf8(char32_t c, std::string& text) {
+  const int more = EncodedLength(c) - 1;
+  text += static_cast<char>(more == 0 ? c : 0xff80 >> more | c >> 6 * more);
+  for (int i = more - 1; i >= 0; --i) text += static_cast<char>(0x80 | (c >> 6 * i & 0x3f));
 }
 
 bool IsUtf8(std::string_view bytes) {
   while (!bytes.empty()) {
-    size_t length = Utf8Length(bytes);
+    size_t length = DecodeUtf8(bytes).length;
     if (length == 0) return false;
     bytes.remove_prefix(length);
   }
@@ -45,7 +42,7 @@ std::string ToValidUtf8(std::string_view text) {
   std::string valid;
   valid.reserve(text.size());
   while (!text.empty()) {
-    size_t bytes = Utf8Length(text);
+    size_t bytes = DecodeUtf8(text).length;
     if (bytes == 0) {
       const auto byte = static_cast<uint8_t>(text[0]);
       valid.append({'\\', 'x', kDigits[byte >> 4], kDigits[byte & 15]});

@@ -8,10 +8,17 @@ namespace appendfs {
 
 inline constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
 
-// Returns the length in bytes of the first character of `text`, which must not be empty, or 0 if it
-// is not valid UTF-8 (Unicode 15, table 3-7: no surrogates, no overlong forms, nothing above
-// U+10FFFF).
-size_t Utf8Length(std::string_view text);
+struct DecodedChar {
+  char32_t value = 0;
+  size_t length = 0;  // in bytes
+};
+// Decodes the first character of `text`, which must not be empty. The length is 0 if it is not
+// valid UTF-8 (RFC 3629: no surrogates, no overlong forms, nothing above U+10FFFF).
+DecodedChar DecodeUtf8(std::string_view text);
+
+// Returns the number of bytes that AppendUtf8 writes.
+inline int EncodedLength(char32_t c) { return c < 0x80 ? 1 : c < 0x800 ? 2 : c < 0x10000 ? 3 : 4; }
+void AppendUtf8(char32_t c, std::string& text);
 
 // Returns true if `bytes` is valid UTF-8, which JSON requires.
 bool IsUtf8(std::string_view bytes);

@@ -88,7 +88,7 @@ std::string IsoTime(uint64_t time_ns) {
 std::string PrintableName(std::string_view name) {
   std::string out;
   while (!name.empty()) {
-    size_t length = Utf8Length(name);
+    size_t length = DecodeUtf8(name).length;
     uint8_t first = static_cast<uint8_t>(name[0]);
     if (name[0] == '\\') {
       out += "\\\\";

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "common/str_cat.h"
+#include "common/utf8.h"
 
 namespace appendfs {
 namespace {
@@ -211,7 +212,7 @@ class Utf16Decoder final : public Decompressor {
         }
       }
       // Each run of a program may have appended a byte order mark.
-      if (code != 0xfeff) AppendAsUtf8(code >= 0xd800 && code < 0xe000 ? 0xfffd : code, text);
+      if (code != 0xfeff) AppendUtf8(code >= 0xd800 && code < 0xe000 ? 0xfffd : code, text);
     }
     pending_.erase(0, at);
     return text.empty() ? absl::OkStatus() : sink(text);
@@ -225,11 +226,6 @@ class Utf16Decoder final : public Decompressor {
   char32_t UnitAt(size_t at) const {
     const auto byte = [&](size_t index) { return static_cast<uint8_t>(pending_[at + index]); };
     return static_cast<char32_t>(is_big_endian_ ? byte(0) << 8 | byte(1) : byte(1) << 8 | byte(0));
-  }
-  static void AppendAsUtf8(char32_t code, std::string& text) {
-    const int more = code < 0x80 ? 0 : code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
-    text += static_cast<char>(more == 0 ? code : (0xff00 >> (more + 1) & 0xff) | code >> 6 * more);
-    for (int i = more - 1; i >= 0; --i) text += static_cast<char>(0x80 | (code >> 6 * i & 0x3f));
   }
 
   const bool is_big_endian_;

@@ -11,7 +11,6 @@
 #include "absl/synchronization/mutex.h"
 #include "client/search/compiled_regex.h"
 #include "common/str_cat.h"
-#include "common/utf8.h"
 
 namespace appendfs {
 namespace {
@@ -63,11 +62,8 @@ bool HasUnicodeLocale() { return Utf8LocaleOrNull() != nullptr; }
 DecodedChar DecodeChar(std::string_view text, bool bytes) {
   const char32_t first = static_cast<uint8_t>(text[0]);
   if (bytes || first <= kMaxAscii) return {first, 1};
-  const size_t length = Utf8Length(text);
-  if (length == 0) return {kInvalidByteBase + first, 1};
-  char32_t value = first & (0x7fu >> length);
-  for (size_t i = 1; i < length; ++i) value = value << 6 | (text[i] & 0x3f);
-  return {value, length};
+  const DecodedChar c = DecodeUtf8(text);
+  return c.length > 0 ? c : DecodedChar{kInvalidByteBase + first, 1};
 }
 
 DecodedChar DecodeLastChar(std::string_view text, bool bytes) {
@@ -76,13 +72,6 @@ DecodedChar DecodeLastChar(std::string_view text, bool bytes) {
     if (c.length == length) return c;
   }
   return DecodeChar(text.substr(text.size() - 1), bytes);
-}
-
-void AppendUtf8(char32_t c, std::string& text) {
-  if (c <= kMaxAscii) return text.push_back(static_cast<char>(c));
-  const int more = EncodedLength(c) - 1;
-  text += static_cast<char>(0xff80 >> more | c >> 6 * more);
-  for (int i = more - 1; i >= 0; --i) text += static_cast<char>(0x80 | (c >> 6 * i & 0x3f));
 }
 
 bool IsAsciiText(std::string_view text) {

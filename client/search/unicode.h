@@ -9,27 +9,19 @@
 #include <string_view>
 
 #include "client/search/char_set.h"
+#include "common/utf8.h"
 
 namespace appendfs {
 
 // Returns false if the locale is not installed. Only ASCII characters then have properties.
 bool HasUnicodeLocale();
 
-struct DecodedChar {
-  char32_t value = 0;
-  size_t length = 0;  // in bytes
-};
 // Decodes the first character of `text`, which must not be empty. With `bytes`, that is its first
 // byte. A byte that is not valid UTF-8 becomes a surrogate (U+DC80 to U+DCFF, as in PEP 383), which
 // no valid text contains.
 DecodedChar DecodeChar(std::string_view text, bool bytes);
 // Like DecodeChar, for the last character.
 DecodedChar DecodeLastChar(std::string_view text, bool bytes);
-// Returns the number of bytes that AppendUtf8 writes.
-inline int EncodedLength(char32_t c) {
-  return c <= kMaxAscii ? 1 : c < 0x800 ? 2 : c < 0x10000 ? 3 : 4;
-}
-void AppendUtf8(char32_t c, std::string& text);
 bool IsAsciiText(std::string_view text);
 
 // Returns true for a letter, a digit or an underscore; with `bytes`, only for those of ASCII.
