@@ -25,6 +25,14 @@ absl::Status Damaged(std::string_view format, std::string_view why) {
   return MakeError(v1::INPUT_OUTPUT, StrCat("is damaged: ", format, " reports ", why));
 }
 
+// Searching the raw bytes of a format that is known but not decoded would wrongly report that no
+// line matches.
+absl::Status Unsupported(std::string_view format) {
+  return MakeError(v1::NOT_SUPPORTED,
+                   StrCat("has the format of '", format,
+                          "', which cannot be searched; unpack or convert it first"));
+}
+
 // Drives a library's streaming decoder.
 class StreamDecompressor : public Decompressor {
  public:
@@ -34,8 +42,12 @@ class StreamDecompressor : public Decompressor {
       // input would lose it.
       const Progress progress = Decode(is_full ? compressed.substr(0, 0) : compressed, text_);
       compressed.remove_prefix(progress.consumed);
-      if (progress.produced > 0)
-        APPENDFS_RETURN_IF_ERROR(sink(std::string_view(text_).substr(0, progress.produced)));
+      const std::string_view text(text_.data(), progress.produced);
+      if (first_bytes_.size() < kMagicBytes) {
+        first_bytes_ += text.substr(0, kMagicBytes - first_bytes_.size());
+        if (For(first_bytes_)) return Unsupported("UTF-16 or an archive inside compression");
+      }
+      if (!text.empty()) APPENDFS_RETURN_IF_ERROR(sink(text));
       APPENDFS_RETURN_IF_ERROR(progress.status);
       is_full = progress.produced == text_.size();
     }
@@ -64,6 +76,7 @@ class StreamDecompressor : public Decompressor {
 
  private:
   std::string text_ = std::string(kTextBytes, '\0');
+  std::string first_bytes_;  // of the output, which must be plain text
 };
 
 class GzipDecompressor final : public StreamDecompressor {
@@ -192,8 +205,6 @@ class Bzip2Decompressor final : public StreamDecompressor {
   bz_stream stream_{};
 };
 
-std::unique_ptr<Decompressor> Detect(std::string_view first_bytes);
-
 class Utf16Decoder final : public Decompressor {
  public:
   explicit Utf16Decoder(bool is_big_endian) : is_big_endian_(is_big_endian) {}
@@ -232,55 +243,14 @@ class Utf16Decoder final : public Decompressor {
   std::string pending_;
 };
 
-// Fails for a format that is known but cannot be read. Searching its raw bytes would wrongly report
-// that no line matches.
 class UnsupportedDecompressor final : public Decompressor {
  public:
   explicit UnsupportedDecompressor(std::string_view format) : format_(format) {}
   absl::Status Decompress(std::string_view, Sink) override { return Finish(); }
-  absl::Status Finish() override {
-    return MakeError(v1::NOT_SUPPORTED,
-                     StrCat("has the format of '", format_,
-                            "', which cannot be searched; unpack or convert it first"));
-  }
+  absl::Status Finish() override { return Unsupported(format_); }
 
  private:
   const std::string_view format_;
-};
-
-// Decodes the output of another decoder if that is not plain text either, as for a UTF-16 log that
-// was compressed.
-class NestedDecompressor final : public Decompressor {
- public:
-  // Returns null for plain text. The depth is limited, because a file can decompress to itself.
-  static std::unique_ptr<Decompressor> Create(std::string_view first_bytes, int depth) {
-    std::unique_ptr<Decompressor> outer = Detect(first_bytes);
-    if (!outer) return nullptr;
-    if (depth == kMaxDepth) return std::make_unique<UnsupportedDecompressor>("nested archives");
-    return std::make_unique<NestedDecompressor>(std::move(outer), depth);
-  }
-  NestedDecompressor(std::unique_ptr<Decompressor> outer, int depth)
-      : outer_(std::move(outer)), depth_(depth) {}
-
-  absl::Status Decompress(std::string_view compressed, Sink sink) override {
-    return outer_->Decompress(compressed, [&](std::string_view text) {
-      if (!text.empty() && std::exchange(is_first_, false))
-        inner_ = Create(text.substr(0, kMagicBytes), depth_ + 1);
-      return inner_ ? inner_->Decompress(text, sink) : sink(text);
-    });
-  }
-  absl::Status Finish() override {
-    APPENDFS_RETURN_IF_ERROR(outer_->Finish());
-    return inner_ ? inner_->Finish() : absl::OkStatus();
-  }
-
- private:
-  static constexpr int kMaxDepth = 4;
-
-  const std::unique_ptr<Decompressor> outer_;
-  const int depth_;
-  std::unique_ptr<Decompressor> inner_;
-  bool is_first_ = true;
 };
 
 // Returns true for a zstd data frame, or a skippable frame, with which pzstd output begins.
@@ -297,10 +267,11 @@ bool IsBzip2(std::string_view first_bytes) {
   return block == "1AY&SY" || block == "\x17\x72\x45\x38\x50\x90";
 }
 
-// Returns true for ASCII characters in UTF-16. `zero` is the index of each one's high byte.
-bool IsUtf16WithoutMark(std::string_view first_bytes, size_t zero) {
+// Returns true for five ASCII characters in UTF-16, in either byte order.
+bool IsUtf16WithoutMark(std::string_view first_bytes) {
   constexpr size_t kCheckedBytes = 10;
   if (first_bytes.size() < kCheckedBytes) return false;
+  const size_t zero = first_bytes[0] == 0 ? 0 : 1;
   for (size_t i = 0; i < kCheckedBytes; ++i)
     if (i % 2 == zero ? first_bytes[i] != 0 : first_bytes[i] < ' ' || first_bytes[i] > '~')
       return false;
@@ -315,7 +286,9 @@ bool HasShortSignature(std::string_view first_bytes, std::string_view signature)
                              [](unsigned char byte) { return byte < '\a'; });
 }
 
-std::unique_ptr<Decompressor> Detect(std::string_view first_bytes) {
+}  // namespace
+
+std::unique_ptr<Decompressor> Decompressor::For(std::string_view first_bytes) {
   constexpr std::pair<std::string_view, std::string_view> kUnsupported[] = {
       {"\x02\x21\x4c\x18", "lz4 -l"},
       {"PK\x03\x04", "zip"},
@@ -336,17 +309,13 @@ std::unique_ptr<Decompressor> Detect(std::string_view first_bytes) {
   if (first_bytes.starts_with("\xfd\x37zXZ")) return std::make_unique<XzDecompressor>();
   if (IsBzip2(first_bytes)) return std::make_unique<Bzip2Decompressor>();
   if (first_bytes.starts_with("\x04\x22\x4d\x18")) return std::make_unique<Lz4Decompressor>();
-  if (HasShortSignature(first_bytes, "\xff\xfe") || IsUtf16WithoutMark(first_bytes, 1))
+  if (HasShortSignature(first_bytes, "\xff\xfe"))
     return std::make_unique<Utf16Decoder>(/*is_big_endian=*/false);
-  if (HasShortSignature(first_bytes, "\xfe\xff") || IsUtf16WithoutMark(first_bytes, 0))
+  if (HasShortSignature(first_bytes, "\xfe\xff"))
     return std::make_unique<Utf16Decoder>(/*is_big_endian=*/true);
+  if (IsUtf16WithoutMark(first_bytes))
+    return std::make_unique<UnsupportedDecompressor>("UTF-16 without a byte order mark");
   return nullptr;
-}
-
-}  // namespace
-
-std::unique_ptr<Decompressor> Decompressor::For(std::string_view first_bytes) {
-  return NestedDecompressor::Create(first_bytes, /*depth=*/0);
 }
 
 }  // namespace appendfs

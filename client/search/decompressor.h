@@ -10,7 +10,8 @@
 namespace appendfs {
 
 // Decompresses a gzip, zstd, xz, bzip2 or lz4 file, including several concatenated streams, and
-// converts UTF-16 to UTF-8. Not thread-safe.
+// converts UTF-16 with a byte order mark to UTF-8. A file is decoded only once: decompressed data
+// that is not plain text fails with NOT_SUPPORTED. Not thread-safe.
 class Decompressor {
  public:
   static constexpr size_t kMagicBytes = 256;  // bytes needed to detect the format

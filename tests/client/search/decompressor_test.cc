@@ -53,7 +53,7 @@ absl::StatusOr<std::string> DecompressAll(const std::string& compressed, size_t 
   return text;
 }
 
-TEST(Decompressor, Utf16_BecomesUtf8_AlsoInsideGzip) {
+TEST(Decompressor, Utf16_BecomesUtf8) {
   const std::string little(
       "\xff\xfe"
       "a\0\xe4\0\x3d\xd8\x00\xde\n\0",
@@ -62,9 +62,15 @@ TEST(Decompressor, Utf16_BecomesUtf8_AlsoInsideGzip) {
   for (const std::string& encoded : {little, big})
     for (const size_t piece : {1, 3, 1000})
       EXPECT_EQ(DecompressAll(encoded, piece).value(), "aä😀\n") << piece;
-  for (const std::string& encoded : {Gzip(little), Zstd(Gzip(big))})
-    EXPECT_EQ(DecompressAll(encoded, 1000).value(), "aä😀\n");
-  EXPECT_FALSE(DecompressAll(Gzip(Gzip(Gzip(Gzip(Gzip("text\n"))))), 1000).ok());
+}
+
+TEST(Decompressor, UnmarkedOrNestedEncoding_IsRefused) {
+  const std::string little("h\0e\0l\0l\0o\0\n\0", 12), big("\0h\0e\0l\0l\0o\0\n", 12);
+  for (const std::string& encoded : {little, big, Gzip(little), Zstd("\xfe\xff" + big),
+                                     Gzip(Gzip("text\n")), Gzip(Zstd("text\n"))})
+    for (const size_t piece : {1, 1000})
+      EXPECT_TRUE(HasReason(DecompressAll(encoded, piece).status(), v1::NOT_SUPPORTED))
+          << testing::PrintToString(encoded) << " " << piece;
 }
 
 TEST(Decompressor, Zip_IsRefusedByName) {

@@ -137,9 +137,15 @@ def test_encoded_input_is_decoded_or_named(here: Here, tmp_path: Path) -> None:
     with zipfile.ZipFile(tmp_path / "old.zip", "w", zipfile.ZIP_DEFLATED) as archive:
         archive.writestr("log", "needle\n" * 100)
     (here.m / "old.zip").write_bytes((tmp_path / "old.zip").read_bytes())
-    (tmp_path / "patterns").write_bytes(gzip.compress("needle ä\n".encode("utf-16")))
+    refused = {"unmarked.log": "needle ä\n".encode("utf-16-le"),
+               "windows.gz": gzip.compress("needle ä\n".encode("utf-16")),
+               "twice.gz": gzip.compress(gzip.compress("needle ä\n".encode()))}
+    for name, content in refused.items():
+        (here.m / name).write_bytes(content)
+    (tmp_path / "patterns").write_bytes(gzip.compress("needle ä\n".encode()))
     result = here.cluster.cli("grep", "-rh", "-f", tmp_path / "patterns", here.name, check=False)
-    assert (result.returncode, result.stdout) == (2, "needle ä\n") and "old.zip" in result.stderr
+    assert (result.returncode, result.stdout) == (2, "needle ä\n")
+    assert all(name in result.stderr for name in ["old.zip", *refused]), result.stderr
     assert "UTF-16" in here.cluster.cli("tail", f"{here.name}/windows.log", errors="replace").stderr
 
 
