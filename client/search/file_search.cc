@@ -36,24 +36,17 @@ std::optional<ServerFilter> FilterFor(const LineSearch& search, const LineMatche
   return filter;
 }
 
-bool IsKnownText(const File& file) {
+// Returns the bytes that decide the file's format, or none if it is known to be plain text.
+absl::StatusOr<Buffer> ReadFirstBytes(File& file, uint64_t size) {
   const auto* const known = dynamic_cast<const KnownText*>(&file);
-  return known != nullptr && known->IsPlainText();
+  if (size == 0 || (known != nullptr && known->IsPlainText())) return Buffer();
+  return file.Read(FileOffset(0), std::min(size, Decompressor::kMagicBytes));
 }
 
 }  // namespace
 
 absl::StatusOr<bool> IsEncoded(File& file, uint64_t size) {
-  if (size == 0 || IsKnownText(file)) return false;
-  APPENDFS_ASSIGN_OR_RETURN(const bool has_start, file.HasReplicaAt(FileOffset(0)));
-  if (constexpr uint64_t kLastBytes = 256; !has_start && size > kLastBytes) {
-    APPENDFS_ASSIGN_OR_RETURN(const Buffer end,
-                              file.Read(FileOffset(size - kLastBytes), kLastBytes));
-    const auto is_binary = [](unsigned char c) { return c < '\a' || (c > '\r' && c < 0x1b); };
-    if (std::ranges::none_of(end.view(), is_binary)) return false;
-  }
-  APPENDFS_ASSIGN_OR_RETURN(const Buffer bytes,
-                            file.Read(FileOffset(0), std::min(size, Decompressor::kMagicBytes)));
+  APPENDFS_ASSIGN_OR_RETURN(const Buffer bytes, ReadFirstBytes(file, size));
   return Decompressor::For(bytes.view()) != nullptr;
 }
 
@@ -109,18 +102,11 @@ absl::StatusOr<uint64_t> FileSearch::Run(File& file, uint64_t size, LineListener
   APPENDFS_ASSIGN_OR_RETURN(ByteRange range,
                             FindRecordRange(file, size, {search_.since_ns, search_.until_ns}));
   if (range.begin == size) return 0;
-  // The lines of a compressed copy are older than its bytes.
-  if (range.begin == range.end) {
-    APPENDFS_ASSIGN_OR_RETURN(const bool is_encoded, IsEncoded(file, size));
-    if (!is_encoded) return 0;
-  }
-  const bool is_whole = range.begin == 0 && range.end == size;
-  Buffer begin;
-  if (!IsKnownText(file)) {
-    APPENDFS_ASSIGN_OR_RETURN(begin,
-                              file.Read(FileOffset(0), std::min(size, Decompressor::kMagicBytes)));
-  }
+  APPENDFS_ASSIGN_OR_RETURN(Buffer begin, ReadFirstBytes(file, size));
   const std::unique_ptr<Decompressor> decompressor = Decompressor::For(begin.view());
+  // The lines of a compressed copy are older than its bytes.
+  if (range.begin == range.end && !decompressor) return 0;
+  const bool is_whole = range.begin == 0 && range.end == size;
   if (decompressor) {
     range = {0, size, range.exact && is_whole && search_.since_ns == 0};
     if (!range.exact) {

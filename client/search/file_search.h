@@ -18,8 +18,7 @@ class LineJoiner;
 class PartJoiner;
 class Decompressor;
 
-// Returns true if the first `size` bytes of a file need a Decompressor. The start decides. If that
-// is cold or lost, an end that looks like text is enough, so that a log's new lines stay readable.
+// Returns true if the first bytes of a file of `size` bytes show that it needs a Decompressor.
 absl::StatusOr<bool> IsEncoded(File& file, uint64_t size);
 
 // Finds matching lines in files. Chunkservers search their own chunks, and lines that cross chunk

@@ -64,10 +64,13 @@ def test_merge_prints_the_lines_before_a_lost_chunk(own: Cluster, name: str, ind
 
 
 @pytest.mark.slow
-def test_new_lines_of_a_log_whose_start_is_lost_are_found(own: Cluster) -> None:
+def test_search_of_a_log_whose_start_is_lost_fails(own: Cluster) -> None:
+    """The first bytes decide the format."""
     append_synced(own.m / "start.log", random_lines(8000))
     since, recent = next_time_argument(), random_lines(10)
     append_synced(own.m / "start.log", recent)
     lose_chunk(own, "/start.log", 0)
-    done = own.cli("grep", "--merge", "--timeout", "2s", "--since", since, "needle", "/start.log")
-    assert done.stdout == recent.decode()
+    done = own.cli("grep", "--merge", "--timeout", "2s", "--since", since, "needle", "/start.log",
+                   check=False)
+    assert done.returncode == 2
+    assert "start.log" in done.stderr and "no intact replica" in done.stderr
