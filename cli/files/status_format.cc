@@ -3,12 +3,12 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <ctime>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_format.h"
 #include "cli/support/format.h"
 #include "common/str_cat.h"
+#include "common/util/local_time.h"
 
 namespace appendfs::cli {
 namespace {
@@ -53,12 +53,8 @@ uint32_t FileTypeBits(v1::FileType type) {
 
 // Formats a timestamp as "2025-03-01 14:05:09.000000001 +0100".
 std::string TimeWithZone(uint64_t time_ns) {
-  const auto seconds = static_cast<std::time_t>(time_ns / kSecondNs);
-  std::tm parts{};
-  localtime_r(&seconds, &parts);
-  char zone[8] = "";
-  std::strftime(zone, sizeof zone, "%z", &parts);
-  return absl::StrFormat("%s.%09d %s", LocalTime(time_ns), time_ns % kSecondNs, zone);
+  return FormatLocalTime(absl::StrFormat("%%Y-%%m-%%d %%H:%%M:%%S.%09d %%z", time_ns % kSecondNs),
+                         time_ns / kSecondNs);
 }
 
 std::string EpochSeconds(uint64_t time_ns, size_t decimals) {

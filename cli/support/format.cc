@@ -5,13 +5,13 @@
 #include <sys/ioctl.h>
 
 #include <algorithm>
-#include <ctime>
 #include <numeric>
 
 #include "absl/strings/str_format.h"
 #include "common/escape.h"
 #include "common/str_cat.h"
 #include "common/utf8.h"
+#include "common/util/local_time.h"
 
 namespace appendfs::cli {
 namespace {
@@ -28,11 +28,6 @@ char TypeLetter(v1::FileType type) {
     case v1::REGULAR: return '-';
     default: return '?';
   }
-}
-
-std::string Strftime(const char* format, const std::tm& time) {
-  char text[64];
-  return std::string(text, std::strftime(text, sizeof text, format, &time));
 }
 
 }  // namespace
@@ -72,17 +67,14 @@ std::string GroupName(uint32_t gid) {
 }
 
 std::string LocalTime(uint64_t time_ns) {
-  std::time_t seconds = static_cast<std::time_t>(time_ns / 1'000'000'000);
-  std::tm parts{};
-  localtime_r(&seconds, &parts);
-  return Strftime("%Y-%m-%d %H:%M:%S", parts);
+  return FormatLocalTime("%Y-%m-%d %H:%M:%S", time_ns / 1'000'000'000);
 }
 
 std::string IsoTime(uint64_t time_ns) {
-  std::time_t seconds = static_cast<std::time_t>(time_ns / 1'000'000'000);
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  return absl::StrFormat("%s.%09dZ", Strftime("%Y-%m-%dT%H:%M:%S", parts), time_ns % 1'000'000'000);
+  // In two parts, because absl::FromUnixNanos ends in the year 2262.
+  const absl::Time time = absl::FromUnixSeconds(static_cast<int64_t>(time_ns / 1'000'000'000)) +
+                          absl::Nanoseconds(time_ns % 1'000'000'000);
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E9SZ", time, absl::UTCTimeZone());
 }
 
 std::string PrintableName(std::string_view name) {

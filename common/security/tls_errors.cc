@@ -5,6 +5,7 @@
 #include <array>
 #include <ctime>
 
+#include "absl/time/time.h"
 #include "common/security/certificate.h"
 #include "common/security/openssl.h"
 #include "common/security/pem.h"
@@ -19,11 +20,9 @@ constexpr std::string_view kClockHint = ", or correct the clock if it is wrong";
 
 std::string FormatDate(const ASN1_TIME* time) {
   std::tm calendar = {};
-  std::array<char, 32> text = {};
-  if (ASN1_TIME_to_tm(time, &calendar) != 1 ||
-      std::strftime(text.data(), text.size(), "%Y-%m-%d %H:%M:%S UTC", &calendar) == 0)
-    return "an unreadable date";
-  return text.data();
+  if (ASN1_TIME_to_tm(time, &calendar) != 1) return "an unreadable date";
+  const absl::TimeZone utc = absl::UTCTimeZone();
+  return absl::FormatTime("%Y-%m-%d %H:%M:%S UTC", absl::FromTM(calendar, utc), utc);
 }
 
 // Returns the certificate's subject name, with control characters escaped.

@@ -21,7 +21,7 @@ inline std::string SpoolHostsText(
   std::string text;
   for (int i = 0; i < named; ++i) {
     text += StrCat(i == 0 ? "" : ", ", EscapeControls(hosts[i].name()));
-    if (hosts[i].bytes() != 0) text += StrCat(" (", BytesWithUnit(hosts[i].bytes()), ")");
+    if (hosts[i].bytes() != 0) text += StrCat(" (", BytesToString(hosts[i].bytes()), ")");
   }
   const uint64_t others = total - static_cast<uint64_t>(named);
   return others == 0 ? text : StrCat(text, " and ", others, " more");

@@ -2,7 +2,6 @@
 
 #include <cmath>
 #include <cstdlib>
-#include <ctime>
 #include <iterator>
 #include <optional>
 #include <span>
@@ -10,6 +9,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_format.h"
+#include "absl/time/time.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -156,67 +156,20 @@ std::string BytesToString(uint64_t bytes) {
   return absl::StrFormat("%.4g %s", value, kUnits[unit]);
 }
 
-std::string HumanBytes(uint64_t bytes) {
-  constexpr std::string_view kUnits = "KMGTPE";
+std::string HumanBytes(uint64_t bytes, bool round_up) {
   if (bytes < 1024) return StrCat(bytes);
-  double value = static_cast<double>(bytes);
-  size_t unit = 0;
-  value /= 1024;
-  while (value >= 999.5 && unit + 1 < kUnits.size()) {
-    value /= 1024;
-    ++unit;
-  }
-  if (value < 9.95) return absl::StrFormat("%.1f%c", value, kUnits[unit]);
-  return absl::StrFormat("%.0f%c", value, kUnits[unit]);
-}
-
-std::string HumanBytesRoundedUp(uint64_t bytes) {
-  if (bytes < 1024) return StrCat(bytes);
+  const auto round = [=](long double x) { return round_up ? std::ceil(x) : std::nearbyint(x); };
   const char* letter = "KMGTPE";
-  for (uint64_t unit = 1024;; unit *= 1024, ++letter) {
-    const uint64_t whole = bytes / unit, rest = bytes % unit;
-    const uint64_t tenths = whole * 10 + (rest * 10 + unit - 1) / unit;
-    if (tenths < 100) return absl::StrFormat("%d.%d%c", tenths / 10, tenths % 10, *letter);
-    const uint64_t rounded = whole + (rest > 0 ? 1 : 0);
-    if (rounded < 1024) return absl::StrFormat("%d%c", rounded, *letter);
+  for (long double value = bytes / 1024.0L;; value /= 1024, ++letter) {
+    if (round(value * 10) < 100) return absl::StrFormat("%.1f%c", round(value * 10) / 10, *letter);
+    if (round(value) < (round_up ? 1024 : 1000))
+      return absl::StrFormat("%.0f%c", round(value), *letter);
   }
 }
 
-std::string BytesWithUnit(uint64_t bytes) {
-  std::string text = HumanBytes(bytes);
-  if (bytes < 1024) return text + " B";
-  text.insert(text.size() - 1, 1, ' ');
-  return text + "iB";
+std::string FormatByteRate(double bytes) {
+  return BytesToString(static_cast<uint64_t>(bytes)) + "/s";
 }
-
-std::string HumanTime(uint64_t seconds) {
-  struct Unit {
-    uint64_t seconds;
-    char name;
-  };
-  constexpr Unit kUnits[] = {{86400, 'd'}, {3600, 'h'}, {60, 'm'}, {1, 's'}};
-  const Unit* unit = kUnits;
-  while (seconds < unit->seconds && unit->seconds > 1) ++unit;
-  std::string text = StrCat(seconds / unit->seconds, std::string(1, unit->name));
-  if (const uint64_t rest = seconds % unit->seconds; rest > 0) {
-    ++unit;
-    if (rest >= unit->seconds)
-      text += StrCat(" ", rest / unit->seconds, std::string(1, unit->name));
-  }
-  return text;
-}
-
-std::string FormatSize(double bytes) {
-  constexpr const char* kUnits[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB"};
-  size_t unit = 0;
-  while (bytes >= 999.5 && unit + 1 < std::size(kUnits)) {
-    bytes /= 1024;
-    ++unit;
-  }
-  return absl::StrFormat("%.*f %s", unit > 0 && bytes < 9.95 ? 1 : 0, bytes, kUnits[unit]);
-}
-
-std::string FormatByteRate(double bytes) { return FormatSize(bytes) + "/s"; }
 
 std::string FormatRate(double rate) {
   if (rate > 0 && rate < 9.95) return absl::StrFormat("%.1f/s", rate);
@@ -235,33 +188,16 @@ std::string FormatCount(uint64_t count) {
   return digits;
 }
 
-std::string FormatTimeSpan(uint64_t ms) {
-  constexpr struct {
-    double ms;
-    const char* name;
-  } kUnits[] = {{86'400'000, "days"}, {3'600'000, "h"}, {60'000, "min"}, {1000, "s"}};
-  const auto value = static_cast<double>(ms);
-  for (const auto& unit : kUnits)
-    if (value >= unit.ms * (unit.ms > 60'000 ? 2 : 1))
-      return absl::StrFormat("%.3g %s", value / unit.ms, unit.name);
-  return StrCat(ms, " ms");
-}
-
 std::string FormatAge(uint64_t then_ns, uint64_t now_ns) {
   const uint64_t seconds = now_ns > then_ns ? (now_ns - then_ns) / 1'000'000'000 : 0;
   if (seconds < 5) return "now";
-  if (seconds < 90) return StrCat(seconds, " s ago");
-  if (seconds < 90 * 60) return StrCat(seconds / 60, " min ago");
-  if (seconds < 36 * 3600) return StrCat(seconds / 3600, " h ago");
-  return StrCat(seconds / 86400, " days ago");
+  const uint64_t unit = seconds < 60 ? 1 : seconds < 3600 ? 60 : 3600;
+  return DurationToString(seconds / unit * unit * 1000) + " ago";
 }
 
 std::string FormatTimestamp(uint64_t time_ns) {
-  const auto seconds = static_cast<std::time_t>(time_ns / 1'000'000'000);
-  std::tm context{};
-  gmtime_r(&seconds, &context);
-  char text[64];
-  return std::string(text, std::strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S UTC", &context));
+  const absl::Time time = absl::FromUnixSeconds(static_cast<int64_t>(time_ns / 1'000'000'000));
+  return absl::FormatTime("%Y-%m-%d %H:%M:%S UTC", time, absl::UTCTimeZone());
 }
 
 }  // namespace appendfs

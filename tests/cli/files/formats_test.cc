@@ -30,11 +30,11 @@ TEST(StatusFormatTest, IncompleteOrUnknownDirective_IsRefused) {
 }
 
 TEST(HumanBytesRoundedUpTest, Boundaries_RoundUp) {
-  EXPECT_EQ(HumanBytesRoundedUp(1023), "1023");
-  EXPECT_EQ(HumanBytesRoundedUp(1025), "1.1K");
-  EXPECT_EQ(HumanBytesRoundedUp(10 * 1024 - 1), "10K");
-  EXPECT_EQ(HumanBytesRoundedUp((1 << 20) - 1), "1.0M");
-  EXPECT_EQ(HumanBytesRoundedUp(std::numeric_limits<uint64_t>::max()), "16E");
+  EXPECT_EQ(HumanBytes(1023, /*round_up=*/true), "1023");
+  EXPECT_EQ(HumanBytes(1025, /*round_up=*/true), "1.1K");
+  EXPECT_EQ(HumanBytes(10 * 1024 - 1, /*round_up=*/true), "10K");
+  EXPECT_EQ(HumanBytes((1 << 20) - 1, /*round_up=*/true), "1.0M");
+  EXPECT_EQ(HumanBytes(std::numeric_limits<uint64_t>::max(), /*round_up=*/true), "16E");
 }
 
 }  // namespace

@@ -9,16 +9,6 @@
 namespace appendfs::cli {
 namespace {
 
-TEST(HumanTime, Seconds_AreTheTwoLargestUnits) {
-  EXPECT_EQ(HumanTime(0), "0s");
-  EXPECT_EQ(HumanTime(59), "59s");
-  EXPECT_EQ(HumanTime(312), "5m 12s");
-  EXPECT_EQ(HumanTime(3600), "1h");
-  EXPECT_EQ(HumanTime(3601), "1h");
-  EXPECT_EQ(HumanTime(86400 + 4 * 3600 + 59), "1d 4h");
-  EXPECT_EQ(HumanTime(365 * 86400), "365d");
-}
-
 TEST(Format, ModeString_SpecialBits_AreShownAsLsDoes) {
   EXPECT_EQ(ModeString(v1::REGULAR, 0644), "-rw-r--r--");
   EXPECT_EQ(ModeString(v1::DIRECTORY, 01777), "drwxrwxrwt");
@@ -39,13 +29,6 @@ TEST(Format, HumanBytes_EverySize_NeedsFourColumnsAtMost) {
   for (int shift = 0; shift < 64; ++shift)
     for (uint64_t value : {(1ull << shift) - 1, 1ull << shift, 999ull << shift >> 1})
       EXPECT_LE(HumanBytes(value).size(), 4u) << value;
-}
-
-TEST(Format, BytesWithUnit_SmallAndLargeSizes_HaveAUnit) {
-  EXPECT_EQ(BytesWithUnit(0), "0 B");
-  EXPECT_EQ(BytesWithUnit(1023), "1023 B");
-  EXPECT_EQ(BytesWithUnit(1536), "1.5 KiB");
-  EXPECT_EQ(BytesWithUnit(64ull << 20), "64 MiB");
 }
 
 TEST(Format, IsoTime_Nanoseconds_AreAllThere) {

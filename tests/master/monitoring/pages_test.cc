@@ -36,19 +36,13 @@ TEST(Html, QueryValue_KeepsAnyBytes) {
 }
 
 TEST(Words, Numbers_AreShort) {
-  EXPECT_EQ(FormatSize(512), "512 B");
-  EXPECT_EQ(FormatSize(1536), "1.5 KiB");
-  EXPECT_EQ(FormatSize(3e12), "2.7 TiB");
+  EXPECT_EQ(FormatByteRate(1536), "1.5 KiB/s");
   EXPECT_EQ(FormatCount(1234567), "1,234,567");
   EXPECT_EQ(FormatCount(123), "123");
   EXPECT_EQ(FormatRate(0.4), "0.4/s");
   EXPECT_EQ(FormatMilliseconds(0.214), "0.21 ms");
-  EXPECT_EQ(FormatAge(0, 200'000'000'000), "3 min ago");
+  EXPECT_EQ(FormatAge(0, 200'000'000'000), "3m ago");
   EXPECT_EQ(FormatAge(5, 0), "now") << "clocks jump";
-  EXPECT_EQ(FormatTimeSpan(250), "250 ms");
-  EXPECT_EQ(FormatTimeSpan(15'000), "15 s");
-  EXPECT_EQ(FormatTimeSpan(24 * 3600 * 1000), "24 h");
-  EXPECT_EQ(FormatTimeSpan(7 * 24 * 3600 * 1000), "7 days");
 }
 
 TEST(RateHistory, Steps_AreMeansAndGapsAreZero) {
