@@ -5,8 +5,8 @@
 #include <fstream>
 #include <iterator>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_split.h"
+#include "common/config/config_syntax.h"
 #include "common/config/user_config.h"
 #include "common/os/small_input.h"
 #include "common/str_cat.h"
@@ -17,10 +17,6 @@ namespace appendfs {
 namespace {
 
 constexpr char kFile[] = "clusters.conf";
-
-std::string_view Trimmed(std::string_view text) {
-  return FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
-}
 
 std::string Names(const std::vector<SavedCluster>& clusters) {
   std::string names;
@@ -58,9 +54,9 @@ absl::StatusOr<ClusterFile> ReadClusterFile(const std::string& path) {
   for (size_t i = 0; i < read.lines.size(); ++i) {
     ClusterFile::Line& line = read.lines[i];
     const std::string_view whole = line.text;
-    const std::string_view content = Trimmed(whole.substr(0, whole.find('#')));
+    const std::string_view content = StripSpace(whole.substr(0, whole.find('#')));
     if (content.empty()) continue;
-    line.name = std::string(Trimmed(content.substr(0, content.find('='))));
+    line.name = std::string(StripSpace(content.substr(0, content.find('='))));
     const size_t equals = std::min(content.find('='), content.size() - 1);
     const absl::StatusOr<std::string> master =
         ParseAddresses(content.substr(equals + 1), kMasterPort);
