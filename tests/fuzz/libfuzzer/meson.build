@@ -39,6 +39,7 @@ fuzzed_sources = files(
   '../../../client/spool/spool_identity.cc',
   '../../../client/spool/spooled_paths.cc',
   '../../../common/config/config_file.cc',
+  '../../../common/config/config_syntax.cc',
   '../../../common/config/saved_clusters.cc',
   '../../../common/escape.cc',
   '../../../common/link/frame.cc',
