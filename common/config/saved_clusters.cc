@@ -5,22 +5,18 @@
 #include <fstream>
 #include <iterator>
 
-#include "absl/strings/ascii.h"
+#include "absl/strings/str_split.h"
+#include "common/config/config_syntax.h"
 #include "common/config/user_config.h"
 #include "common/os/small_input.h"
 #include "common/str_cat.h"
 #include "common/utf8.h"
 #include "common/util/address.h"
-#include "common/util/text_lines.h"
 
 namespace appendfs {
 namespace {
 
 constexpr char kFile[] = "clusters.conf";
-
-std::string_view Trimmed(std::string_view text) {
-  return FromAbsl(absl::StripAsciiWhitespace(ToAbsl(text)));
-}
 
 std::string Names(const std::vector<SavedCluster>& clusters) {
   std::string names;
@@ -52,15 +48,15 @@ absl::StatusOr<ClusterFile> ReadClusterFile(const std::string& path) {
   APPENDFS_ASSIGN_OR_RETURN(const std::string text, ReadInput(file, path));
   if (!file.is_open() || file.bad())
     return MakeError(v1::ACCESS_DENIED, StrCat(path, ": cannot be read"));
-  for (std::string& line : TextLines(text)) read.lines.push_back({std::move(line), ""});
+  for (const auto line : absl::StrSplit(text, '\n')) read.lines.push_back({std::string(line), ""});
   if (!read.lines.empty() && read.lines.back().text.empty()) read.lines.pop_back();
 
   for (size_t i = 0; i < read.lines.size(); ++i) {
     ClusterFile::Line& line = read.lines[i];
     const std::string_view whole = line.text;
-    const std::string_view content = Trimmed(whole.substr(0, whole.find('#')));
+    const std::string_view content = StripSpace(whole.substr(0, whole.find('#')));
     if (content.empty()) continue;
-    line.name = std::string(Trimmed(content.substr(0, content.find('='))));
+    line.name = std::string(StripSpace(content.substr(0, content.find('='))));
     const size_t equals = std::min(content.find('='), content.size() - 1);
     const absl::StatusOr<std::string> master =
         ParseAddresses(content.substr(equals + 1), kMasterPort);
