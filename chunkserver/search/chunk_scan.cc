@@ -9,7 +9,7 @@
 namespace appendfs {
 namespace {
 
-constexpr uint64_t kFirstBytes = 256;
+constexpr uint64_t kFirstBytes = 256, kMinFirstLineBytes = 16;
 constexpr uint64_t kMaxScannedTextBytes = 1 << 20;
 
 // Returns the spans from the start of the chunk to the end of the request's range, if all are
@@ -83,7 +83,7 @@ absl::StatusOr<Buffer> ChunkScan::Run(Search search, v1::ScanResponse::Item& ans
     *answer.mutable_found() = std::move(found.header);
     payload = std::move(found.payload);
   }
-  FindLineEnd(answer, payload.view());
+  FindEdges(answer, payload.view());
   APPENDFS_RETURN_IF_ERROR(AddEdges(answer));
   if (request_.with_times()) AddSpans(answer, payload.view());
   answer.set_payload_bytes(static_cast<uint32_t>(payload.size()));
@@ -120,12 +120,14 @@ absl::Status ChunkScan::ApplyTimeRange(v1::ScanResponse::Item& answer) {
 }
 
 // A read of one byte could decompress a whole frame.
-void ChunkScan::FindLineEnd(const v1::ScanResponse::Item& answer, std::string_view payload) {
+void ChunkScan::FindEdges(const v1::ScanResponse::Item& answer, std::string_view payload) {
   const v1::SearchResponse& found = answer.found();
   const std::string_view head = payload.substr(0, request_.as_text() ? payload.npos : found.head());
+  if (BeginOfFound(answer) == 0 && head.find('\n') != head.npos)
+    first_line_ = head.substr(0, head.find('\n') + 1);
   if (found.searched() > 0 && BeginOfFound(answer) + found.searched() == item_.length())
     ends_line_ = found.tail() == 0 && (head.ends_with('\n') || found.began_unread());
-  if (ends_line_) return;
+  if (ends_line_ && (first_line_ || !item_.begins_file())) return;
   const std::unique_ptr<StoredFrames> frames = store_.OpenFrames(ChunkHandle(item_.handle()));
   if (!frames || frames->frames().empty() ||
       frames->frames().back().offset + frames->frames().back().length != item_.length())
@@ -136,6 +138,7 @@ void ChunkScan::FindLineEnd(const v1::ScanResponse::Item& answer, std::string_vi
       });
   if (!words || words->frames().size() != frames->frames().size()) return;
   ends_line_ = words->frames().back().ends_line;
+  if (!first_line_) first_line_ = words->edges().first_line;
 }
 
 absl::Status ChunkScan::AddEdges(v1::ScanResponse::Item& answer) const {
@@ -150,6 +153,12 @@ absl::Status ChunkScan::AddEdges(v1::ScanResponse::Item& answer) const {
     if (starts_line) answer.add_line_starts(offset);
   }
   if (!item_.begins_file()) return absl::OkStatus();
+  // A byte order mark or another short signature only counts together with later bytes.
+  if (first_line_ && first_line_->size() >= kMinFirstLineBytes && first_line_->front() >= ' ' &&
+      first_line_->front() <= '~') {
+    answer.set_first_bytes(first_line_->substr(0, kFirstBytes));
+    return absl::OkStatus();
+  }
   APPENDFS_ASSIGN_OR_RETURN(const Buffer first, Read(0, std::min(kFirstBytes, item_.length())));
   answer.set_first_bytes(std::string(first.view()));
   return absl::OkStatus();

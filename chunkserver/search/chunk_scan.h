@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -31,8 +32,8 @@ class ChunkScan {
   uint64_t BeginOfFound(const v1::ScanResponse::Item& answer) const {
     return request_.as_text() ? answer.end() - answer.found().searched() : answer.begin();
   }
-  // Sets `ends_line_` from the search, or else from the word table.
-  void FindLineEnd(const v1::ScanResponse::Item& answer, std::string_view payload);
+  // Sets `first_line_` and `ends_line_` from the search, or else from the word table.
+  void FindEdges(const v1::ScanResponse::Item& answer, std::string_view payload);
   absl::Status AddEdges(v1::ScanResponse::Item& answer) const;
   void AddSpans(v1::ScanResponse::Item& answer, std::string_view payload) const;
 
@@ -42,6 +43,7 @@ class ChunkScan {
   const v1::ScanRequest::Item& item_;
   v1::SearchRequest search_;
   std::vector<TimeIndex::Span> spans_;  // cover exactly the item's length, if times are wanted
+  std::optional<std::string> first_line_;
   std::optional<bool> ends_line_;
 };
 
