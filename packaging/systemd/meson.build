@@ -7,7 +7,5 @@ foreach unit : ['appendfs-master.service', 'appendfs-chunkserver.service', 'appe
   configure_file(input: unit + '.in', output: unit, configuration: paths,
     install_dir: 'lib/systemd/system')
 endforeach
-install_data('appendfs-mount-scope.conf', install_dir: 'lib/systemd/system/appendfs-mount-.scope.d',
-  rename: 'appendfs.conf')
 install_data('appendfs.sysusers', install_dir: 'lib/sysusers.d', rename: 'appendfs.conf')
 install_data('appendfs.tmpfiles', install_dir: 'lib/tmpfiles.d', rename: 'appendfs.conf')

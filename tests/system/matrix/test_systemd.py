@@ -31,7 +31,6 @@ WantedBy=multi-user.target
 OLD_BUSCTL = """#!/bin/bash
 exec /usr/bin/busctl "${@/#OOMPolicy/UnknownPolicy}"
 """
-SCOPE_DROP_IN = "/lib/systemd/system/appendfs-mount-.scope.d"
 StartGuest = Callable[..., Guest]
 
 
@@ -138,8 +137,7 @@ def check_survives_oom_kill(guest: Guest, point: str) -> None:
 def test_every_kind_of_mount_survives_an_oom_kill(start_guest: StartGuest) -> None:
     guest = start_guest("6.1")
     mount = f"mount.appendfs -o connect_timeout=1m {MASTER}"
-    # The client tarball has no drop-in.
-    guest.shell(f"rm -r {SCOPE_DROP_IN}; systemctl daemon-reload; mkdir /mnt/{{hand,old,service}}")
+    guest.shell("mkdir /mnt/{hand,old,service}")
     assert guest.shell(f"{mount} /mnt/hand") == ""
     check_survives_oom_kill(guest, "/mnt/hand")
 
@@ -147,10 +145,7 @@ def test_every_kind_of_mount_survives_an_oom_kill(start_guest: StartGuest) -> No
     assert guest.shell(f"PATH=/old:$PATH {mount} /mnt/old") == ""
     scope = unit_of(guest, "/mnt/old")
     assert scope.startswith("appendfs-mount-")
-    # This scope is also what release 0.3.0 has made, and the package must correct it.
     assert guest.shell(f"systemctl show -P OOMPolicy {scope}") == "stop\n"
-    guest.install(client_package("build"))
-    check_survives_oom_kill(guest, "/mnt/old")
 
     guest.shell("install -D /dev/stdin /etc/appendfs/mounts/mnt-service",
                 input=f"APPENDFS_SOURCE={MASTER}\n")

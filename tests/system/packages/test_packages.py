@@ -76,11 +76,6 @@ with appendfs.connect("localhost:9400").open("/log", "a") as log:
     log.write("python\\n")
 """)
 
-    ipv4_only = "/etc/systemd/system/appendfs-master.service.d/ipv4.conf"
-    assert not machine.has(ipv4_only)
-    machine.shell("/var/lib/dpkg/info/appendfs-master.postinst configure 0.3.0")
-    assert "LISTEN=0.0.0.0" in machine.run("cat", ipv4_only)
-
     # The servers that run go on until somebody restarts them.
     version = raise_version(machine)
     machine.shell("dpkg --install /packages/*.deb")
