@@ -64,9 +64,8 @@ absl::StatusOr<v1::BackupTotals> SaveBackup(const std::string& path,
 }
 
 // Returns a client that tries the followers before the leader, to keep the backup's load off the
-// leader. A follower that is lagging, or too old to serve backups, returns an error, and the next
-// master is tried. A caller on a local socket may have no identity for the other masters, so it
-// stays with its own master.
+// leader. A follower that is lagging returns an error, and the next master is tried. A caller on a
+// local socket may have no identity for the other masters, so it stays with its own master.
 MasterAdminClient WithFollowersFirst(const MasterAdminClient& master) {
   if (!master.options().credentials) return master.WithNewConnections();
   const absl::StatusOr<v1::ListMastersResponse> list = ListMasters(master);

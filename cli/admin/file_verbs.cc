@@ -94,14 +94,11 @@ bool IsCompressed(const v1::GetFileResponse& file) {
   });
 }
 
-// Returns the file's retention state. With a master that is too old to support retention, the file
-// is reported as not retained.
 absl::StatusOr<v1::FileRetention> RetentionOf(const MasterAdminClient& master,
                                               const std::string& path) {
   v1::GetRetentionRequest request;
   request.set_path(path);
   absl::StatusOr<v1::GetRetentionResponse> retention = master.Call(std::move(request));
-  if (HasReason(retention.status(), v1::NOT_SUPPORTED)) return v1::FileRetention();
   if (!retention.ok()) return retention.status();
   return std::move(*retention->mutable_file());
 }

@@ -137,22 +137,6 @@ void PrintInvitation(const v1::InviteRequest& request, const v1::InviteResponse&
             << JoinInstructions(role) << ".\n";
 }
 
-absl::StatusOr<v1::InviteResponse> Invite(const MasterAdminClient& master,
-                                          const v1::InviteRequest& request) {
-  APPENDFS_ASSIGN_OR_RETURN(v1::InviteResponse made, master.Call(request));
-  std::string_view ignored;
-  if (made.retire_after_ms() != request.retire_after_ms()) ignored = "--retire-after";
-  if (made.has_read_as() != request.export_().has_read_as()) ignored = "--read-as";
-  if (made.per_host() != request.per_host()) ignored = "--per-host";
-  if (ignored.empty()) return made;
-  // That token would allow more than was asked for. It is never shown, so it is harmless.
-  v1::RemoveInvitationRequest removal;
-  removal.set_number(made.invitation());
-  master.Call(removal).status().IgnoreError();
-  return MakeError(v1::VERSION_MISMATCH, StrCat("the leader runs a release without ", ignored,
-                                                ": upgrade the masters first"));
-}
-
 // Refuses an invitation before it exists, and keeps its token from the other users of this machine.
 absl::Status PrepareInvitation(const Context& context, const v1::InviteRequest& request) {
   if (HasWildcard(request.path())) {
@@ -175,7 +159,7 @@ void AddInvite(CLI::App& admin, Context& context) {
                                           [&request](const MasterAdminClient& master,
                                                      Output& output) -> absl::StatusOr<ExitCode> {
                                             APPENDFS_ASSIGN_OR_RETURN(const v1::InviteResponse made,
-                                                                      Invite(master, *request));
+                                                                      master.Call(*request));
                                             PrintInvitation(*request, made, output);
                                             return ExitCode::kDone;
                                           });

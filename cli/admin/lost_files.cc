@@ -18,8 +18,7 @@ absl::StatusOr<v1::ListUnknownResponse> ListAllUnknown(
   while (!all.chunks().empty() && static_cast<uint64_t>(all.chunks_size()) < all.chunk_count()) {
     request.set_after(all.chunks().rbegin()->handle());
     APPENDFS_ASSIGN_OR_RETURN(const v1::ListUnknownResponse next, list(request));
-    // An older master ignores `after` and returns the first page again.
-    if (next.chunks().empty() || next.chunks(0).handle() <= request.after()) break;
+    if (next.chunks().empty()) break;
     all.mutable_chunks()->MergeFrom(next.chunks());
   }
   return all;

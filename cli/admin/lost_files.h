@@ -12,8 +12,7 @@
 namespace appendfs::cli {
 
 // Returns all chunks that a restored master has no metadata for, fetching the list page by page
-// with `list`. An older master returns only the first 10,000 chunks; the result then has fewer than
-// `chunk_count`.
+// with `list`.
 absl::StatusOr<v1::ListUnknownResponse> ListAllUnknown(
     absl::FunctionRef<absl::StatusOr<v1::ListUnknownResponse>(const v1::ListUnknownRequest&)> list);
 

@@ -22,8 +22,6 @@ namespace {
 using Server = v1::GetClusterPressureResponse::Server;
 
 constexpr std::string_view kClearScreen = "\x1b[H\x1b[J";
-constexpr std::string_view kActivityUnknown =
-    "the busiest logs are unknown, because the leader runs an older release: upgrade the masters";
 
 struct Top {
   std::string interval = "2s";
@@ -106,8 +104,7 @@ void PrintTopSample(const Top& top, const v1::GetClusterPressureResponse& cluste
     PrintTop(cluster, output);
     output.out << "\n";
   }
-  output.out << (cluster.has_activity() ? ActivityTables(cluster.activity())
-                                        : StrCat(kActivityUnknown, "\n"));
+  output.out << ActivityTables(cluster.activity());
 }
 
 absl::StatusOr<ExitCode> ShowTop(const Top& top, const MasterAdminClient& master, Output& output) {
@@ -118,8 +115,6 @@ absl::StatusOr<ExitCode> ShowTop(const Top& top, const MasterAdminClient& master
   while (true) {
     absl::StatusOr<v1::GetClusterPressureResponse> cluster =
         FetchTop(master, top.logs || !output.json);
-    if (cluster.ok() && top.logs && !cluster->has_activity())
-      return MakeError(v1::VERSION_MISMATCH, kActivityUnknown);
     if (!cluster.ok() && (top.once || !IsTransient(cluster.status()))) return cluster.status();
     // Clear the screen without the output stream, which would escape the control sequence. The
     // previous screen has been flushed.

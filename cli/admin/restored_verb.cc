@@ -144,9 +144,6 @@ absl::StatusOr<ExitCode> SaveLostFiles(const Context& context, const std::string
     for (const v1::ServerAddress& server : unknown.silent())
       output.out << "chunkserver " << server.server_id() << " (" << server.address()
                  << ") is not responding and may have more orphaned chunks\n";
-    if (lost.size() < unknown.chunk_count())
-      output.out << "this master lists only the first " << lost.size() << " of "
-                 << unknown.chunk_count() << " chunks: upgrade it to list all\n";
     PrintOrphanedObjects(unknown, output.out);
   } else if (MayHaveOrphanedObjects(unknown)) {
     context.Warn("the archive may have more: see 'appendfs admin restored'");

@@ -76,8 +76,6 @@ void PrintUndelivered(const v1::ListSessionsResponse& spools, Output& output) {
 absl::StatusOr<ExitCode> ShowSessions(const MasterAdminClient& master,
                                       v1::ListSessionsRequest request, Output& output) {
   request.set_limit(1000);
-  // An older master does not know the narrower filter. It lists all spools, in the state "unknown".
-  if (request.undelivered_only()) request.set_spools_only(true);
   v1::ListSessionsResponse all;
   while (true) {
     APPENDFS_ASSIGN_OR_RETURN(const v1::ListSessionsResponse page, master.Call(request));

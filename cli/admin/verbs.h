@@ -61,7 +61,7 @@ void PrintForcedSeal(const v1::ForceSealResponse& seal, Output& output);
 void PrintEvents(const v1::ListEventsResponse& events, Output& output);
 void PrintTop(v1::GetClusterPressureResponse cluster, Output& output);
 void PrintPressure(const v1::GetClusterPressureResponse& cluster, Output& output);
-// Prints the status, with a suggested command for each problem. For `typed`, see `NextCommand`.
+// Prints the status, with a suggested command for each problem. For `typed`, see `ProblemsOf`.
 void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::string_view typed = "");
 void PrintBackup(const std::string& path, const v1::BackupTotals& backup, Output& output);
 void PrintUnknown(const v1::ListUnknownResponse& unknown, Output& output);

@@ -4,7 +4,6 @@
 #include <chrono>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_split.h"
 #include "common/interruption.h"
 #include "common/security/access.h"
@@ -19,20 +18,6 @@ constexpr std::chrono::milliseconds kMaxPageTimeout = std::chrono::seconds(8);
 CallOptions WithPageTimeout(CallOptions options) {
   options.timeout = std::min(options.timeout, kMaxPageTimeout);
   return options;
-}
-
-// In a closed cluster, a master denies a method that it does not know. The caller has ruled out its
-// own role as the cause.
-bool IsUnknownMethod(const absl::Status& status) {
-  return HasReason(status, v1::NOT_SUPPORTED) ||
-         (HasReason(status, v1::ACCESS_DENIED) &&
-          absl::StrContains(status.message(), "may not call Console/GetPage"));
-}
-
-absl::Status OlderMasterError() {
-  return MakeError(v1::NOT_SUPPORTED,
-                   "a master runs an older release, which cannot send its pages to 'appendfs "
-                   "console': upgrade all masters; until then only the search in files works");
 }
 
 }  // namespace
@@ -66,14 +51,10 @@ absl::StatusOr<HttpServer::Page> LeaderPageClient::Get(const std::string& path,
       return HttpServer::Page{static_cast<int>(response->status()), response->content_type(),
                               response->body()};
     }
-    absl::Status status =
-        IsUnknownMethod(response.status()) ? OlderMasterError() : response.status();
-    // An older master may be only a follower, so try the others.
-    if (!IsTransient(status) && !HasReason(status, v1::NOT_SUPPORTED)) return status;
+    if (!IsTransient(response.status())) return response.status();
     OnFailure(address);
-    // The lack of a quorum or an old release explains more than one master that is down.
-    if (!HasReason(failure, v1::NOT_LEADER) && !HasReason(failure, v1::NOT_SUPPORTED))
-      failure = status;
+    // The lack of a quorum explains more than one master that is down.
+    if (!HasReason(failure, v1::NOT_LEADER)) failure = response.status();
   }
   return failure;
 }

@@ -20,8 +20,8 @@ class LeaderPageClient {
   // The arguments are as for MasterAdminClient.
   LeaderPageClient(const std::string& addresses, CallOptions options);
 
-  // Returns NOT_SUPPORTED if the leader's release or the identity's role rules out all pages, and
-  // otherwise the errors of MasterAdminClient.
+  // Returns NOT_SUPPORTED if the identity's role rules out all pages, and otherwise the errors
+  // of MasterAdminClient.
   absl::StatusOr<HttpServer::Page> Get(const std::string& path, const HttpServer::Query& query);
   // Returns the client for the master that the next request goes to first.
   std::shared_ptr<const MasterAdminClient> CurrentMaster();

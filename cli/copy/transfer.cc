@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <atomic>
 #include <cerrno>
 #include <memory>
 
@@ -19,14 +18,11 @@
 #include "cli/support/read_source.h"
 #include "common/permissions.h"
 #include "common/str_cat.h"
-#include "common/unfinished_copy.h"
 
 namespace appendfs::cli {
 namespace {
 
 constexpr uint64_t kBlockBytes = 1 << 20;
-// Bytes of the file name that a temporary name keeps; leaves space for the suffix.
-constexpr size_t kMaxNamePrefix = 200;
 
 // Returns the destination of `put`: `path` itself, or an entry in it if it is a directory.
 absl::StatusOr<ParentEntry> ResolvePutTarget(Client& client, const std::string& local,
@@ -160,16 +156,11 @@ std::string BaseName(std::string_view path) {
 }
 
 absl::Status SetMetadata(Client& client, InodeId inode, const FileMetadata& metadata) {
-  AttributeChange change{.mode = metadata.mode,
-                         .uid = metadata.uid,
-                         .gid = metadata.gid,
-                         .atime_ns = metadata.atime_ns,
-                         .mtime_ns = metadata.mtime_ns};
-  absl::Status changed = client.SetAttributes(inode, change).status();
-  if (!HasReason(changed, v1::NOT_PERMITTED)) return changed;
-  // A master of release 0.5.0 refuses another owner to a guest whose files all have one.
-  change.uid = change.gid = std::nullopt;
-  change.mode = ModeForAnotherGroup(metadata.mode);
+  const AttributeChange change{.mode = metadata.mode,
+                               .uid = metadata.uid,
+                               .gid = metadata.gid,
+                               .atime_ns = metadata.atime_ns,
+                               .mtime_ns = metadata.mtime_ns};
   return client.SetAttributes(inode, change).status();
 }
 
@@ -186,10 +177,6 @@ absl::StatusOr<Transferred> PutAt(Client& client, const LocalSource& source,
                             "use append to add to it"));
   if (!HasReason(existing.status(), v1::NO_ENTRY)) return WithPath(target, existing.status());
 
-  // Only masters of release 0.5.0 use the temporary name, which the client ID makes unique.
-  static std::atomic<uint64_t> copies{0};
-  const std::string partial = StrCat(entry.name.substr(0, kMaxNamePrefix), kUnfinishedCopy,
-                                     client.id().value(), "-", getpid(), "-", ++copies);
   APPENDFS_ASSIGN_OR_RETURN(const uint32_t mode, ModeOfUpload(source, metadata));
   NodeSpec spec{.mode = mode,
                 .uid = geteuid(),
@@ -199,34 +186,24 @@ absl::StatusOr<Transferred> PutAt(Client& client, const LocalSource& source,
                 .unfinished = true,
                 .unnamed = true};
   SignalCleanup cleanup;
-  auto made = client.MakeNode(entry.parent, partial, spec);
+  auto made = client.MakeNode(entry.parent, entry.name, spec);
   if (!made.ok()) return WithPath(target, made.status());
   const InodeId inode = made->status.inode;
-  const bool has_name = made->status.nlink != 0;
-  const auto remove = [&client, entry, partial, inode, has_name]() -> absl::Status {
-    if (!has_name) client.Abandon(inode);
-    const absl::Status removed = has_name ? client.Unlink(entry.parent, partial) : absl::OkStatus();
-    if (removed.ok() || HasReason(removed, v1::NO_ENTRY)) return absl::OkStatus();
-    return MakeError(ReasonOf(removed), StrCat("the partial copy remains as ",
-                                               PrintableName(Join(entry.parent_path, partial)),
-                                               ": ", removed.message()));
-  };
-  cleanup.OnCreated(remove);
+  cleanup.OnCreated([&client, inode] {
+    client.Abandon(inode);
+    return absl::OkStatus();
+  });
   absl::StatusOr<uint64_t> bytes = [&]() -> absl::StatusOr<uint64_t> {
     APPENDFS_ASSIGN_OR_RETURN(auto file, client.OpenInode(inode, true));
     APPENDFS_ASSIGN_OR_RETURN(uint64_t sent, Upload(*file, source, progress));
     // Set the times after the last append, which would update mtime again.
     if (metadata) APPENDFS_RETURN_IF_ERROR(SetMetadata(client, inode, *metadata));
-    APPENDFS_RETURN_IF_ERROR(has_name ? client.Rename(entry.parent, partial, entry.parent,
-                                                      entry.name, {.no_replace = true})
-                                      : client.Link(inode, entry.parent, entry.name).status());
+    APPENDFS_RETURN_IF_ERROR(client.Link(inode, entry.parent, entry.name).status());
     return sent;
   }();
   if (!bytes.ok()) {
-    const absl::Status removed = remove();
-    if (removed.ok()) return WithPath(target, bytes.status());
-    return WithPath(target, MakeError(ReasonOf(bytes.status()),
-                                      StrCat(bytes.status().message(), "; ", removed.message())));
+    client.Abandon(inode);
+    return WithPath(target, bytes.status());
   }
   return Transferred{std::move(target), *bytes};
 }

@@ -47,11 +47,6 @@ absl::Status DetachByHelper(const std::string& mountpoint, bool lazy) {
               : Busy(mountpoint);
 }
 
-bool IsOffline(const v1::MountSpool& spool) {
-  // An older daemon reports this only in its text.
-  return spool.offline() || spool.trouble().find("offline: the master") != std::string::npos;
-}
-
 }  // namespace
 
 std::string_view StateName(MountState state) {
@@ -101,7 +96,7 @@ MountReport ReportMount(const MountEntry& mount, std::chrono::milliseconds timeo
   absl::StatusOr<v1::GetMountStatsResponse> stats =
       safe.ok() ? MountClient(SocketOf(mount), timeout).GetStats() : safe;
   if (stats.ok()) {
-    report.state = IsOffline(stats->spool()) ? MountState::kOffline : MountState::kServing;
+    report.state = stats->spool().offline() ? MountState::kOffline : MountState::kServing;
     report.stats = *std::move(stats);
     return report;
   }

@@ -43,10 +43,7 @@ MountReport ReportMount(const MountEntry& mount, std::chrono::milliseconds timeo
 absl::StatusOr<MountEntry> FindMountAt(const std::string& path);
 // Returns true if the mount has a keeper. `pid` is then the keeper's.
 inline bool HasKeeper(const v1::GetMountStatsResponse& stats) {
-  return stats.daemon_pid() != 0 && stats.daemon_pid() != stats.pid();
-}
-inline int DaemonPid(const v1::GetMountStatsResponse& stats) {
-  return HasKeeper(stats) ? stats.daemon_pid() : stats.pid();
+  return stats.daemon_pid() != stats.pid();
 }
 
 // Returns the path of the daemon's control socket.

@@ -21,7 +21,7 @@ class MountClient {
   // not use it), TIMED_OUT or VERSION_MISMATCH.
   absl::StatusOr<v1::GetMountStatsResponse> GetStats();
   absl::StatusOr<v1::AbortMountResponse> Abort();
-  // Also returns the errors of Client::ReportSpool. A daemon of release 0.4.0 lacks this call.
+  // Also returns the errors of Client::ReportSpool.
   absl::Status ReportSpool();
   // Also returns the errors of Client::DropBacklog.
   absl::StatusOr<v1::DropBacklogResponse> DropBacklog(v1::DropBacklogRequest request);

@@ -31,7 +31,7 @@ Json ToJson(const MountReport& report) {
   json["socket"] = SocketOf(report.mount);
   if (report.stats) {
     json["pid"] = report.stats->pid();
-    json["daemon_pid"] = DaemonPid(*report.stats);
+    json["daemon_pid"] = report.stats->daemon_pid();
     json["uptime_ms"] = report.stats->uptime_ms();
     json["queued_bytes"] = report.stats->queued_bytes();
     json["spooled_bytes"] = report.stats->spool().bytes();
@@ -73,7 +73,7 @@ Json ToJson(const v1::GetMountStatsResponse& stats) {
   json.update({{"source", stats.source()},
                {"options", stats.options()},
                {"pid", stats.pid()},
-               {"daemon_pid", DaemonPid(stats)},
+               {"daemon_pid", stats.daemon_pid()},
                {"restarts", stats.restarts()},
                {"version", stats.program_version()},
                {"cluster_uuid", stats.cluster_uuid()},
@@ -219,7 +219,7 @@ void PrintMountStats(const v1::GetMountStatsResponse& stats, bool one_line, Outp
   }
   output.out << PrintableName(stats.mountpoint()) << ": " << PrintableName(stats.source()) << " ("
              << stats.options() << ")" << (stats.leaving() ? ", shutting down" : "") << "\n"
-             << "daemon:  pid " << DaemonPid(stats) << ", version " << stats.program_version()
+             << "daemon:  pid " << stats.daemon_pid() << ", version " << stats.program_version()
              << ", up " << HumanMicros(stats.uptime_ms() * 1000) << ", client " << stats.client_id()
              << " of cluster " << stats.cluster_uuid() << "\n"
              << "uses:    " << BytesWithUnit(stats.resident_bytes()) << " of memory, "

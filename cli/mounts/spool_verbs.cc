@@ -147,11 +147,6 @@ absl::Status DropBacklog(const DropArguments& arguments, Output output) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::GetMountStatsResponse stats, daemon.GetStats());
   if (!stats.has_spool() || !stats.spool().unavailable().empty())
     return MakeError(v1::NOT_SUPPORTED, StrCat(mount.mountpoint, " is mounted without a spool"));
-  if (!stats.spool().has_usable_bytes())
-    return MakeError(
-        v1::VERSION_MISMATCH,
-        StrCat(mount.mountpoint,
-               ": its daemon is too old to drop records; run `appendfs mount-restart` first"));
   v1::DropBacklogRequest request;
   request.set_file(arguments.file);
   if (arguments.file.find_first_not_of("0123456789") != std::string::npos) {

@@ -299,8 +299,7 @@ absl::Status CheckUnusedElsewhere(const MountReport& report) {
 // Returns true if the leader has acknowledged the report. Otherwise it would report the host as
 // silent after the host is destroyed.
 bool ReportSpoolToLeader(const MountEntry& mount) {
-  const absl::Status reported = MountClient(SocketOf(mount), kSpoolReportTimeout).ReportSpool();
-  return reported.ok() || HasReason(reported, v1::NOT_SUPPORTED);
+  return MountClient(SocketOf(mount), kSpoolReportTimeout).ReportSpool().ok();
 }
 
 // Implements --wait. After a timeout the mount stays, so that it goes on delivering.

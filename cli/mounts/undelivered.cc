@@ -81,7 +81,7 @@ Undelivered ReadAbandoned(uid_t owner, const std::string& mountpoint) {
   const std::string directory = TargetOf(owner, SpoolLinkOf(owner, mountpoint));
   if (directory == kNoSpoolTarget) return {};
   if (!directory.empty()) return ReadIfPresent(owner, directory);
-  // An older daemon leaves no link.
+  // The daemon may have failed to create the link, or have had another run directory.
   Undelivered left =
       ReadIfPresent(owner, owner == geteuid() ? DefaultSpoolDirectory(mountpoint) : "");
   if (left.doubt.empty())
@@ -169,11 +169,9 @@ void RecordDelivery(const std::string& mountpoint, const std::string& spool) {
 }
 
 std::optional<MountEnd> FindRecordedDelivery(const std::string& mountpoint) {
-  const std::string link = SpoolLinkOf(geteuid(), mountpoint);
-  const std::string spool = TargetOf(geteuid(), link + kDeliveredSpoolSuffix);
-  // A later daemon of release 0.4.0 leaves the record in place.
-  const std::string later = TargetOf(geteuid(), link);
-  if (spool.empty() || !later.empty()) return std::nullopt;
+  const std::string spool =
+      TargetOf(geteuid(), SpoolLinkOf(geteuid(), mountpoint) + kDeliveredSpoolSuffix);
+  if (spool.empty()) return std::nullopt;
   MountEnd end{.daemon = MountEnd::Daemon::kExited, .report = {}};
   end.report.mount.owner = geteuid();
   end.report.mount.mountpoint = mountpoint;

@@ -17,7 +17,7 @@ struct Undelivered {
   uint64_t spooled_bytes = 0;
   uint64_t memory_bytes = 0;  // queued records and incomplete lines
   uint64_t refused_bytes = 0;
-  bool has_refused = false;       // an older daemon does not report their size
+  bool has_refused = false;       // also for records that are listed as lost or as duplicates
   bool is_running = false;        // a daemon is still trying to deliver
   std::string cause;              // why the spool is not draining, if that is known
   std::string doubt;              // why there may be more; empty if the numbers are complete

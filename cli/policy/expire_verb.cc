@@ -46,7 +46,6 @@ absl::StatusOr<v1::SetExpiryRequest> ToExpiryRequest(const ExpireArguments& argu
   if (!arguments.above.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t bytes,
                               ParseLimitBytes("--above", arguments.above, "500G"));
-    // An older master ignores each_bytes, and so must not get the limit for the whole tree.
     if (arguments.each && bytes != 0)
       request.set_each_bytes(bytes);
     else
@@ -253,10 +252,6 @@ absl::StatusOr<ExitCode> Expire(const MasterAdminClient& master, const ExpireArg
         request.set_confirmed(true);
         due = with_long_timeout.Call(request);
       }
-      if (due.ok() && due->each_bytes() < request.each_bytes())
-        due = MakeError(v1::VERSION_MISMATCH,
-                        "the size limit was not set, because the leader runs a release without "
-                        "--each: upgrade the masters first");
       if (!due.ok()) return WithPath(directory, due.status());
       needs_confirmation |= !due->applied() && !arguments.dry_run;
       Json& json = changes.emplace_back(DueFilesToJson(*due));

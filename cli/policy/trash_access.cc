@@ -47,7 +47,7 @@ absl::StatusOr<bool> TrashAccess::MaySee(const v1::TrashedFile& file, const std:
   // Only a name that the user does not know yet needs read permission on its directory.
   const size_t known_names = is_own ? levels.size() : PathComponents(typed).size();
   for (size_t i = 0; i < levels.size(); ++i) {
-    // An older master has not sent the mode of this removed directory, which may have been private.
+    // The trash has not recorded the mode of this removed directory, which may have been private.
     if (levels[i].empty()) return false;
     for (const FileStatus& directory : levels[i])
       if (!MayOpen(directory, Access::kSearch, "").ok() ||
@@ -59,7 +59,7 @@ absl::StatusOr<bool> TrashAccess::MaySee(const v1::TrashedFile& file, const std:
 
 absl::Status TrashAccess::MayRestore(const v1::TrashedFile& file, const std::string& target) {
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<Versions> levels, DirectoriesAbove(file));
-  // An older master sends no owner, so the file counts as root's.
+  // A file whose owner the trash has not recorded counts as root's.
   for (const FileStatus& directory : levels.back())
     APPENDFS_RETURN_IF_ERROR(MayRemoveFrom(directory, file.modes().uid(), file.path()));
 

@@ -197,16 +197,17 @@ class FakeClient : public Client {
     node.status.inode = inode;
     node.status.type = spec.type;
     node.status.mode = spec.mode;
-    node.status.nlink = 1;
+    node.status.nlink = spec.unnamed ? 0 : 1;
     node.target = spec.symlink_target;
     node.parent = parent.value();
-    nodes.at(parent.value()).entries[std::string(name)] = inode.value();
+    if (!spec.unnamed) nodes.at(parent.value()).entries[std::string(name)] = inode.value();
     return Made{*Stat(inode), true};
   }
   absl::StatusOr<std::string> ReadLink(InodeId inode) override {
     return nodes.at(inode.value()).target;
   }
   absl::StatusOr<FileStatus> Link(InodeId inode, InodeId parent, std::string_view name) override {
+    if (FileStatus& status = nodes.at(inode.value()).status; status.nlink == 0) status.nlink = 1;
     nodes.at(parent.value()).entries[std::string(name)] = inode.value();
     return Stat(inode);
   }

@@ -45,9 +45,6 @@ TEST(LostFiles, List_SeveralPages_IsComplete) {
   ASSERT_EQ(all->chunks_size(), 5);
   EXPECT_EQ(all->chunks(4).handle(), 5u);
   EXPECT_EQ(asked, 3);
-  // An older master always returns the first page.
-  const auto older = [&master](const v1::ListUnknownRequest&) { return master({}); };
-  EXPECT_EQ(ListAllUnknown(older)->chunks_size(), 2);
 }
 
 TEST(LostFiles, Chunks_AreSortedByFileAndOffset) {

@@ -55,8 +55,12 @@ void ExpectThatItParses(const std::string& command) {
 }
 
 TEST_F(NextCommandTest, LocalSocket_IsSuggestedOnlyForAdminCommands) {
-  EXPECT_EQ(cli::NextCommand("expiry of /web is paused", " --local"), "appendfs expire");
-  EXPECT_EQ(cli::NextCommand("safe mode: 1 of 3", " --local"), "appendfs admin safe-mode --local");
+  v1::GetStatusResponse status;
+  status.add_problems()->set_command("expire");
+  status.add_problems()->set_command("admin safe-mode");
+  const std::vector<v1::Problem> problems = cli::ProblemsOf(status, " --local");
+  EXPECT_EQ(problems.at(0).command(), "appendfs expire");
+  EXPECT_EQ(problems.at(1).command(), "appendfs admin safe-mode --local");
 }
 
 TEST_F(NextCommandTest, EveryReason_HasOneThatParses) {
@@ -80,33 +84,14 @@ TEST_F(NextCommandTest, EveryReason_HasOneThatParses) {
   many.under_replicated = many.single_replica = many.unavailable = many.recovering = many.stuck =
       many.damaged = many.misplaced = 2;
   EvaluateHealth(ServerTable({}, now_), many, 64 << 20, /*safe_mode=*/false, now_, status);
-  // Reasons that other components of the master add.
-  for (const char* reason :
-       {"a copy of chunkserver 3 (cs3:9410) was started at x:1, and was refused: start the copy "
-        "...",
-        "chunkserver 3 (cs3:9410) is unreachable from the master, although its heartbeats arrive",
-        "this cluster is new and empty, but chunkservers of cluster x are trying to register",
-        "the disk of master m2:9400 is full: make room there",
-        "the master's disk is full (3 MiB left at /data): no names are added",
-        "the metadata was restored from a backup: see appendfs admin restored"})
-    status.add_reasons(reason);
 
-  const std::string of_unknown = cli::NextCommand("what no release has said so far", "");
-  std::set<std::string> commands;
-  for (const std::string& reason : status.reasons()) {
-    const std::string command = cli::NextCommand(reason, " --cluster prod");
-    ExpectThatItParses(command);
-    EXPECT_TRUE(command.ends_with(" --cluster prod"));
-    EXPECT_TRUE(reason.find("recovered") != reason.npos ||
-                cli::NextCommand(reason, "") != of_unknown)
-        << reason;
-    commands.insert(command);
+  for (const v1::Problem& problem : cli::ProblemsOf(status, " --cluster prod")) {
+    ExpectThatItParses(problem.command());
+    EXPECT_TRUE(problem.command().ends_with(" --cluster prod"));
+    // Never suggest ending maintenance: an operator may still be working on the machine.
+    EXPECT_EQ(problem.command().find("--end"), std::string::npos) << problem.command();
   }
-  EXPECT_GE(status.reasons_size(), 25) << status.ShortDebugString();
-  EXPECT_GE(commands.size(), 12u);
-  // Never suggest ending maintenance: an operator may still be working on the machine.
-  EXPECT_FALSE(commands.contains("appendfs admin maintenance 4 --end --cluster prod"));
-  ExpectThatItParses(of_unknown);
+  EXPECT_GE(status.problems_size(), 19) << status.ShortDebugString();
 }
 
 TEST_F(NextCommandTest, Problems_KeepTheirKindAndGetACompleteCommand) {
@@ -122,26 +107,6 @@ TEST_F(NextCommandTest, Problems_KeepTheirKindAndGetACompleteCommand) {
   }
   for (const char* kind : {"server-down", "server-full", "disk-failed", "chunks-unavailable"})
     EXPECT_TRUE(kinds.contains(kind)) << kind;
-
-  status.clear_problems();  // as an older master responds
-  const std::vector<v1::Problem> guessed = cli::ProblemsOf(status, "");
-  ASSERT_EQ(std::ssize(guessed), status.reasons_size());
-  EXPECT_EQ(guessed[0].kind(), "unknown");
-  ExpectThatItParses(guessed[0].command());
-}
-
-TEST_F(NextCommandTest, WordingOfAnOlderMaster_GetsTheSameCommand) {
-  const std::pair<const char*, const char*> reasons[] = {
-      {"chunkserver 3 (cs3:9410) is away: start it again on its machine",
-       "events --kind server-lost"},
-      {"chunkserver 3 (cs3:9410) is away, in maintenance: 'appendfs admin maintenance 3",
-       "servers"},
-      {"chunkserver 3 (cs3:9410) has no room for another chunk: 1 MiB of 9 MiB are free", "disks"},
-      {"2 chunkservers are alive, 3 are wanted: start those that are away", "servers"},
-      {"1 chunk has no live replica: bring the chunkservers back that have them", "fsck"},
-      {"2 chunks have fewer than 3 good replicas: they are copied by themselves", "repair"}};
-  for (const auto& [reason, command] : reasons)
-    EXPECT_EQ(cli::NextCommand(reason, ""), std::string("appendfs admin ") + command) << reason;
 }
 
 }  // namespace

@@ -36,21 +36,12 @@ struct FakePageMaster {
   const std::string address = StrCat("127.0.0.1:", server->port());
 };
 
-TEST(LeaderPageClient, OlderMaster_IsSkippedOrExplained) {
-  const FakePageMaster current(grpc::Status::OK);
-  // These are the responses of an open and of a closed cluster.
-  for (const grpc::Status& refusal :
-       {grpc::Status(grpc::StatusCode::UNIMPLEMENTED, ""),
-        grpc::Status(grpc::StatusCode::PERMISSION_DENIED,
-                     "operator anna may not call Console/GetPage: no identity may")}) {
-    const FakePageMaster older(refusal);
-    const absl::Status failure = LeaderPageClient(older.address, {}).Get("/", {}).status();
-    EXPECT_THAT(std::string(failure.message()), testing::HasSubstr("upgrade all masters"));
-
-    LeaderPageClient client(StrCat(older.address, ",", current.address), {});
-    EXPECT_EQ(client.Get("/files", {}).value().body, "/files");
-    EXPECT_THAT(client.Addresses(), testing::ElementsAre(current.address, older.address));
-  }
+TEST(LeaderPageClient, UnavailableMaster_IsSkippedAndTriedLast) {
+  const FakePageMaster leader(grpc::Status::OK);
+  const FakePageMaster unavailable(grpc::Status(grpc::StatusCode::UNAVAILABLE, ""));
+  LeaderPageClient client(StrCat(unavailable.address, ",", leader.address), {});
+  EXPECT_EQ(client.Get("/files", {}).value().body, "/files");
+  EXPECT_THAT(client.Addresses(), testing::ElementsAre(leader.address, unavailable.address));
 }
 
 }  // namespace

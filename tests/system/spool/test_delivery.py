@@ -245,7 +245,7 @@ def test_killed_daemon_with_an_unknown_spool_fails_the_unmount(make_host: MakeHo
     host = make_host("web")
     kill_mount({"pid": host.pid, "daemon_pid": daemon_of(host.pid)})
     wait_until(lambda: mount_state(host) == "dead")
-    for link in Path("/run/appendfs").glob("spool-*"):  # release 0.3.0 creates no such link
+    for link in Path("/run/appendfs").glob("spool-*"):  # as if the daemon could not create it
         with contextlib.suppress(FileNotFoundError):
             if link.readlink() == host.spool:
                 link.unlink()
