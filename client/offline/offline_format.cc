@@ -30,7 +30,7 @@ std::string Quote(std::string_view text) {
   return quoted;
 }
 
-// The last field is a symlink's target, or the log id of a file. Release 0.3.0 ignores the latter.
+// The last field is a symlink's target, or the log id of a file.
 std::string EncodeNode(const KnownNode& node) {
   return StrCat(node.inode, " ", static_cast<int>(node.type), " ", node.mode, " ", node.uid, " ",
                 node.gid, " ", node.size, " ", node.mtime_ns, " ",
@@ -186,8 +186,7 @@ absl::StatusOr<Names> DecodeNames(std::string_view text) {
 }
 
 std::string Encode(const std::vector<PendingPath>& entries) {
-  const std::string text =
-      Header(kPendingFile, entries.empty() ? 1 : kPendingVersion) + EncodeEntries(entries);
+  const std::string text = Header(kPendingFile, kPendingVersion) + EncodeEntries(entries);
   return text + Trailer(text);
 }
 

@@ -19,21 +19,18 @@
 //             NODE: INODE TYPE MODE UID GID SIZE MTIME_NS =SYMLINK_TARGET
 //
 //             The root is no symlink, so its last field holds a guest's owner as "UID GID", and
-//             then the root's path in the cluster; either may be missing. Earlier releases ignore
-//             what they do not know there, but would reject an additional field.
+//             then the root's path in the cluster; either may be missing.
 //
 //   pending   appendfs pending 2
 //             NUMBER ID NODE RESOLVED TYPE CREATED_NS UID GID CAPS N GROUP... =BASE N STEP...
 //
 //             STEP: =NAME MODE UID GID INODE
 //
-//             The upper 16 bits of a step's MODE are its field `changed`. Earlier releases ignore
-//             them when they create a node.
+//             The upper 16 bits of a step's MODE are its field `changed`.
 //
 // Updates are appended to `pending`, each with an "end" line of its own. A line in an update
 // replaces the entry with its number, and the line "NUMBER 0 0" removes it. Only the last update
-// may be incomplete. Format 1 has no updates, CAPS or INODE. It is still written for a file without
-// entries, so that release 0.2.0 can open a spool that has drained.
+// may be incomplete. Format 1 has no updates, CAPS or INODE. It is only read.
 namespace appendfs::offline_format {
 
 inline constexpr std::string_view kNamesFile = "names", kPendingFile = "pending";

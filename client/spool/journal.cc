@@ -326,12 +326,12 @@ absl::Status SpoolJournal::Scan(uint32_t number, Segment segment, bool last,
   return absl::OkStatus();
 }
 
-absl::Status SpoolJournal::Begin(uint32_t version) {
+absl::Status SpoolJournal::Begin() {
   const std::string path = PathOf(++last_number_);
   Segment segment;
   APPENDFS_ASSIGN_OR_RETURN(segment.file, disk_.Open(path, FileSystem::OpenMode::kCreatePrivate));
   segment.file->DisableCopyOnWrite();  // so that marking in place needs no new disk space
-  const std::string header = spool_format::SegmentHeader(version);
+  const std::string header = spool_format::SegmentHeader();
   absl::Status status = segment.file->Write(0, header);
   if (status.ok()) status = disk_.SyncDirectory(directory_);
   if (!status.ok()) {
@@ -343,7 +343,6 @@ absl::Status SpoolJournal::Begin(uint32_t version) {
   segments_.emplace(last_number_, std::move(segment));
   std::random_device random;
   segment_tag_ = Sequence(uint64_t{random()} << 32 | random());
-  segment_version_ = version;
   writing_ = true;
   DropDead();
   return absl::OkStatus();
@@ -351,13 +350,8 @@ absl::Status SpoolJournal::Begin(uint32_t version) {
 
 absl::StatusOr<std::vector<SpoolJournal::Location>> SpoolJournal::Append(
     std::span<const Entry> entries) {
-  const auto is_provisional = [](const Entry& entry) { return IsProvisional(entry.record.inode); };
-  const uint32_t version = std::ranges::any_of(entries, is_provisional)
-                               ? spool_format::kVersion
-                               : spool_format::kBaseVersion;
-  if (!writing_ || segments_.rbegin()->second.bytes >= options_.segment_bytes ||
-      segment_version_ < version)
-    APPENDFS_RETURN_IF_ERROR(Begin(version));
+  if (!writing_ || segments_.rbegin()->second.bytes >= options_.segment_bytes)
+    APPENDFS_RETURN_IF_ERROR(Begin());
   auto& [number, segment] = *segments_.rbegin();
   std::vector<std::string> headers;
   std::vector<std::string_view> parts;

@@ -91,7 +91,7 @@ class SpoolJournal {
   absl::Status Scan(uint32_t number, Segment segment, bool last, std::vector<Found>& found);
   absl::StatusOr<Entry> ReadOnce(Location location) const;
   bool IsDiskWorking() const;
-  absl::Status Begin(uint32_t version);
+  absl::Status Begin();
   void DiscardFailedWrite();
   // Turns one batch record into a mark. Returns false if the record cannot be marked.
   absl::StatusOr<bool> MarkInPlace(Location location);
@@ -110,8 +110,7 @@ class SpoolJournal {
   std::map<uint32_t, Segment> segments_;  // segments by number; if writing_, the last one is active
   uint32_t last_number_ = 0;
   bool writing_ = false;
-  uint32_t segment_version_ = 0;  // format of the segment being written
-  Sequence segment_tag_;          // random tag of the segment being written
+  Sequence segment_tag_;  // random tag of the segment being written
   uint64_t bytes_ = 0;
   uint64_t damaged_bytes_ = 0;
   uint64_t missing_bytes_ = 0;

@@ -47,10 +47,10 @@ Extent DecodeExtent(std::string_view bytes) {
           GetNumber<uint64_t>(bytes, 12)};
 }
 
-std::string SegmentHeader(uint32_t version) {
+std::string SegmentHeader() {
   std::string header(kSegmentHeaderBytes, '\0');
   header.replace(0, kMagic.size(), kMagic);
-  PutNumber(header, 8, version);
+  PutNumber(header, 8, kVersion);
   PutNumber(header, 12, Crc32c(std::string_view(header).substr(0, 12)));
   return header;
 }

@@ -44,8 +44,7 @@ namespace appendfs {
 // A move gives all batches of a provisional inode (provisional_inode.h) to a real one, and adds its
 // own sequence to theirs. If its offset field is set, the batches up to that number are in
 // refused/ and are not moved. It follows those batches, so it is deleted no earlier than they are.
-// Only segments of format 2 contain moves or provisional inodes. All others are written in format
-// 1, so that a release without moves refuses a journal only while it would misread it.
+// Segments are written in format 2. Format 1 is the same without moves and provisional inodes.
 //
 // Each write begins with a mark without an inode, and is synced before the next write. So a bad
 // checksum in the very last write is a torn write from a power failure, and ends the journal.
@@ -61,7 +60,6 @@ namespace appendfs {
 // growth is not synced, which would double the cost of an fsync.
 namespace spool_format {
 
-inline constexpr uint32_t kBaseVersion = 1;
 inline constexpr uint32_t kVersion = 2;
 inline constexpr uint64_t kSegmentHeaderBytes = 16;
 inline constexpr uint64_t kRecordHeaderBytes = 64;
@@ -89,7 +87,7 @@ std::string EncodeExtent(const Extent& extent);
 // Returns an empty extent if `bytes` are not valid.
 Extent DecodeExtent(std::string_view bytes);
 
-std::string SegmentHeader(uint32_t version = kBaseVersion);
+std::string SegmentHeader();
 // Returns OK if the segment can be read, NOT_READY if its header was never completely written, and
 // VERSION_MISMATCH if a newer release wrote it.
 absl::Status CheckSegmentHeader(std::string_view bytes, const std::string& path);

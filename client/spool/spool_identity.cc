@@ -139,9 +139,8 @@ void SpoolIdentity::OnDuplicatesReported() {
 }
 
 std::string SpoolIdentity::ToText() const {
-  std::string text =
-      StrCat("appendfs spool ", sessions_.earlier.empty() ? 1 : kIdentityVersion, "\ncluster ",
-             cluster_uuid_, "\ngeneration ", generation_, "\nclient ", sessions_.client);
+  std::string text = StrCat("appendfs spool ", kIdentityVersion, "\ncluster ", cluster_uuid_,
+                            "\ngeneration ", generation_, "\nclient ", sessions_.client);
   if (!sessions_.location.empty())
     text += StrCat("\nowner ", sessions_.owner, " ", sessions_.location);
   for (const Earlier& earlier : sessions_.earlier)

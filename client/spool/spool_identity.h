@@ -16,15 +16,15 @@ namespace appendfs {
 
 // The identity of a spool directory, stored as text in its file `spool`:
 //
-//   appendfs spool 1   the format; 2 while there are `earlier` lines, which older releases miss
+//   appendfs spool 2   the format; format 1 is the same without `earlier` lines
 //   cluster UUID
 //   generation 5       raised by each mount; the upper bits of its batches' sequence numbers
 //   client 17          the session under which new batches are sent; 0 if there is none yet
 //   owner 16 LOCATION  the process that the master accepted as its owner, and where that ran
 //   earlier 4 12 0     batches up to generation 4 belong to client 12; 1 at the end: disputed
-//   reports 17 40      client 17 has reported 40 times; older releases ignore this line
-//   extent 1           the file `extent` is up to date; older releases drop this line
-//   lost 1             see has_lost_session; older releases drop this line
+//   reports 17 40      client 17 has reported 40 times
+//   extent 1           the file `extent` is up to date
+//   lost 1             see has_lost_session
 //
 // The file is padded with spaces so that it can be overwritten in place when the disk is full.
 // Generations follow the wall clock in minutes, so a host that is rolled back to a snapshot does

@@ -51,7 +51,7 @@ TEST(OfflineFormat, Updates_ReplaceAndRemoveEntriesUnlessTheyAreTorn) {
                         v1::CHECKSUM_MISMATCH));
 }
 
-TEST(OfflineFormat, FirstFormat_IsReadAndIsWrittenWithoutEntries) {
+TEST(OfflineFormat, FirstFormat_IsReadButNotWritten) {
   const InodeId number = FirstProvisionalInode(1);
   const std::string body =
       StrCat("appendfs pending 1\n", number, " 9 ", number, " 0 1 5 0 0 1 4 =/ 1 =a 420 0 0\n");
@@ -59,7 +59,7 @@ TEST(OfflineFormat, FirstFormat_IsReadAndIsWrittenWithoutEntries) {
       offline_format::DecodePending(StrCat(body, "end ", Crc32c(body), "\n")).value().at(0);
   EXPECT_EQ(entry.path.ToString(), "/a");
   EXPECT_EQ(entry.user.capabilities, UserCredentials::kAllCapabilities);
-  EXPECT_TRUE(offline_format::Encode(std::vector<PendingPath>()).starts_with("appendfs pending 1"));
+  EXPECT_TRUE(offline_format::Encode(std::vector<PendingPath>()).starts_with("appendfs pending 2"));
 }
 
 }  // namespace
