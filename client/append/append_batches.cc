@@ -29,8 +29,7 @@ uint64_t AppendBatches::Restore(Duration now, bool abandons) {
         if (handle != 0 && !outcome.ok() && !HasReason(outcome.status(), v1::SPOOLED))
           journal->OnLoadedRecordFailed(handle, outcome.status());
       };
-      Append(record.bytes, done, record.entry,
-             record.queued_at == Duration::zero() ? now : std::min(now, record.queued_at));
+      Append(record.bytes, done, record.entry, std::min(now, record.queued_at));
     }
     if (!saved.sequence || PLANTED(kRenumberRestored)) continue;
     Batch& batch = batches_.back();

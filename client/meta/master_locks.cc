@@ -71,7 +71,6 @@ void MasterLocks::Restore() {
     call->has_in_doubt = true;  // the earlier process may have removed such a guard already
     BeginUnlock(call);
   }
-  for (const FileLock& kept : journal_->EndKeptFlocks()) Unlock(kept, nullptr);
 }
 
 void MasterLocks::Save(const Key& key) const {

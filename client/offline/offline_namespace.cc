@@ -540,12 +540,9 @@ absl::StatusOr<InodeId> OfflineNamespace::AwaitName(InodeId parent, std::string_
   return AwaitRealInode(parent);
 }
 
-std::vector<KnownName> OfflineNamespace::NamesToRefresh(size_t without_log_id) {
+std::vector<KnownName> OfflineNamespace::NamesToRefresh() {
   std::vector<KnownName> names;
   absl::MutexLock lock(&mutex_);
-  for (auto used = names_.used().rbegin();
-       used != names_.used().rend() && names.size() < without_log_id; ++used)
-    if (used->node.type == v1::REGULAR && !used->node.log) names.push_back(*used);
   for (const auto& [key, file] : writers_)
     if (const KnownName* const known = file.expired() ? nullptr : names_.FindLog(key.first))
       names.push_back(*known);

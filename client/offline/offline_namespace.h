@@ -119,9 +119,8 @@ class OfflineNamespace {
 
   // --- for the Reconciler ---
   std::vector<InodeId> PendingNumbers();
-  // Returns the names of the logs that are open for writing. With `without_log_id`, adds up to that
-  // many recently used files for which none is known.
-  std::vector<KnownName> NamesToRefresh(size_t without_log_id);
+  // Returns the names of the logs that are open for writing.
+  std::vector<KnownName> NamesToRefresh();
   // From then on, a chmod or chown of the entry waits until its path is resolved.
   std::optional<PendingPath> TakeEntry(InodeId number);
   bool MustWait(const PendingPath& entry);

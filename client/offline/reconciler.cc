@@ -18,7 +18,6 @@ constexpr Duration kIdleResolveInterval = std::chrono::seconds(1);
 constexpr Duration kSaveInterval = std::chrono::seconds(1);
 constexpr int kMaxVerifiedPerRound = 200;
 constexpr Duration kRefreshInterval = std::chrono::seconds(5);
-constexpr size_t kMaxInheritedRefreshes = 1000;
 
 }  // namespace
 
@@ -32,8 +31,6 @@ Reconciler::Reconciler(Client& cluster, ClientComponents& components, OfflineNam
       resolving_(MakeThreadExecutor("afs-reconcile")),
       saving_(MakeThreadExecutor("afs-names")) {
   components_.spool()->spool().KeepReserve();
-  // The names of release 0.3.0 have no log ids, which the nodes that it has left need.
-  if (local_.journal().is_successor()) to_refresh_ = local_.NamesToRefresh(kMaxInheritedRefreshes);
   // A successor must not wait for the cluster, and neither must a mount that starts in an outage.
   if (!outage_.is_offline() && !local_.journal().is_successor())
     FollowRoot(/*is_mounted=*/false).IgnoreError();
@@ -132,7 +129,7 @@ void Reconciler::RefreshNames() {
   if (const Duration now = components_.clock().Monotonic();
       to_refresh_.empty() && now >= next_refresh_) {
     next_refresh_ = now + kRefreshInterval;
-    to_refresh_ = local_.NamesToRefresh(/*without_log_id=*/0);
+    to_refresh_ = local_.NamesToRefresh();
   }
   for (int count = 0; count < kMaxVerifiedPerRound && !to_refresh_.empty(); ++count) {
     const KnownName& known = to_refresh_.back();

@@ -75,26 +75,6 @@ std::vector<LockJournal::Held> LockJournal::LoadHeld(Scope scope) {
   return all;
 }
 
-std::vector<FileLock> LockJournal::EndKeptFlocks() {
-  std::vector<FileLock> released;
-  for (const SharedRecords::Record& kept : records_.List(RecordKind::kKeptFlock)) {
-    records_.Erase(kept.key);
-    const uint64_t owner = kept.number(0), holder = kept.number(2);
-    if (kept.number(1) == 0) {
-      released.push_back({.inode = InodeId(kept.key.id), .whole_file = true, .owner = owner});
-      continue;
-    }
-    // The first owner's handle may still be open, so the two exchange their ids.
-    for (SharedRecords::Record& handle : records_.List(RecordKind::kLockOwners)) {
-      for (size_t at = 0; at + 1 < handle.numbers.size(); at += 2)
-        if (uint64_t& id = handle.numbers[at + 1]; handle.numbers[at] != 0)
-          id = id == holder ? owner : id == owner ? holder : id;
-      records_.Put(handle.key, handle.numbers);
-    }
-  }
-  return released;
-}
-
 uint64_t LockJournal::FindCall(uint64_t request) const {
   const auto note = requests_.FindNote(request, RecordKind::kLockCall);
   return note ? note->number(0) : 0;

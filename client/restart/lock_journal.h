@@ -45,11 +45,6 @@ class LockJournal {
   void Save(const Held& held, Scope scope = Scope::kCluster);
   std::vector<Held> LoadHeld(Scope scope = Scope::kCluster);
 
-  // Release 0.5.0 keeps a flock after its release, and passes it among its programs under the first
-  // owner's id. Gives that id to the handle that holds the lock, and returns the locks that none
-  // holds. Call it before the handles are restored.
-  std::vector<FileLock> EndKeptFlocks();
-
   // Returns the number that an earlier process used for the lock call of this request, or 0.
   uint64_t FindCall(uint64_t request) const;
   // Returns an unused call number, and notes it for `request`, which may be 0.

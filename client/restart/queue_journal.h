@@ -82,7 +82,7 @@ class QueueJournal {
     uint64_t entry = 0, handle = 0;
     std::optional<FileOffset> expected;
     std::string bytes;
-    Duration queued_at{};  // monotonic; zero if release 0.3.0 has queued the record
+    Duration queued_at{};  // monotonic
   };
   // A numbered batch, or without `sequence` a single record that belongs to no batch yet.
   struct SavedBatch {

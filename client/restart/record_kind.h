@@ -69,10 +69,7 @@ enum class RecordKind : uint64_t {
   // Only with the option `offline`.
   kNameChange = 38,  // (process, version): see PathJournal::SaveNameChange
 
-  // Only release 0.5.0 writes this one.
-  kKeptFlock = 39,  // (inode): the owner that the master knows, has a holder, the holder
-
-  // Only with the option `local_lock`, which older releases refuse.
+  // Only with the option `local_lock`.
   kLocalFlock = 40,  // like kHeldFlock
   kLocalRecordLock = 41,
 };

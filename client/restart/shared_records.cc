@@ -39,24 +39,23 @@ SharedRecords::Header& SharedRecords::header() const {
   return *reinterpret_cast<Header*>(memory_.data());
 }
 
-absl::StatusOr<std::unique_ptr<SharedRecords>> SharedRecords::Open(std::span<char> memory,
-                                                                   uint64_t version) {
+absl::StatusOr<std::unique_ptr<SharedRecords>> SharedRecords::Open(std::span<char> memory) {
   if (memory.size() < sizeof(Header))
     return MakeError(v1::INVALID, "the mount's shared memory is too small");
   std::unique_ptr<SharedRecords> records(new SharedRecords(memory));
   absl::MutexLock lock(&records->mutex_);
-  APPENDFS_RETURN_IF_ERROR(records->Load(version));
+  APPENDFS_RETURN_IF_ERROR(records->Load());
   return records;
 }
 
-absl::Status SharedRecords::Load(uint64_t version) {
+absl::Status SharedRecords::Load() {
   Header& head = header();
   if (head.magic == 0) {
-    head.version = version;
+    head.version = kVersion;
     head.end = sizeof(Header);
     Publish(head.magic, kRecordsMagic);
   }
-  if (head.magic == kRecordsMagic && (head.version < kBaseVersion || head.version > kVersion))
+  if (head.magic == kRecordsMagic && (head.version == 0 || head.version > kVersion))
     return MakeError(v1::VERSION_MISMATCH,
                      StrCat("the mount's shared memory has format ", head.version,
                             ", but this release supports formats up to ", kVersion,
@@ -139,11 +138,6 @@ void SharedRecords::Index(Block& block) {
 void SharedRecords::Free(Block& block) {
   Publish(block.serial, 0);
   free_[std::countr_zero(block.size)].push_back(&block);
-}
-
-void SharedRecords::RaiseVersion(uint64_t version) {
-  absl::MutexLock lock(&mutex_);
-  if (header().version < version) Publish(header().version, version);
 }
 
 void SharedRecords::Put(Key key, Numbers numbers, std::string_view bytes) {

@@ -33,14 +33,9 @@ namespace appendfs {
 // both exist, the higher serial is valid. The index and the free lists are rebuilt by Open.
 class SharedRecords {
  public:
-  // All versions have the same layout. A higher one makes a release that would serve the mount
-  // wrongly refuse to take it over. Version 2 is for the options `offline` and `inotify`. Version 3
-  // is for the option `lines`, and for a mount that has opened the successor of a rotated file.
-  // Version 4 is for one that has used a sealed node, or has opened a log through another file.
-  // Version 5 is for one that has kept a flock after its release.
-  static constexpr uint64_t kBaseVersion = 1, kVersionWithOffline = 2, kVersionWithLogs = 3;
-  static constexpr uint64_t kVersionWithSealedNodes = 4, kVersionWithKeptFlocks = 5;
-  static constexpr uint64_t kVersion = kVersionWithKeptFlocks;
+  // Open marks new memory with this version, and accepts every lower one. Release 0.6.0 marks its
+  // memory with 1 to 4 and accepts up to 5. All have the same layout.
+  static constexpr uint64_t kVersion = 5;
 
   struct Key {
     RecordKind kind{};
@@ -59,11 +54,7 @@ class SharedRecords {
 
   // `memory` is aligned to 8 bytes, and is either zeroed or was used by an earlier SharedRecords.
   // Returns VERSION_MISMATCH or INVALID, without changing the memory, if it cannot be read.
-  // `version` applies only to zeroed memory.
-  static absl::StatusOr<std::unique_ptr<SharedRecords>> Open(std::span<char> memory,
-                                                             uint64_t version = kBaseVersion);
-
-  void RaiseVersion(uint64_t version);
+  static absl::StatusOr<std::unique_ptr<SharedRecords>> Open(std::span<char> memory);
 
   void Put(Key key, Numbers numbers, std::string_view bytes = {});
   // Adds a record and returns its bytes, which the caller may overwrite until it erases the record.
@@ -96,7 +87,7 @@ class SharedRecords {
 
   explicit SharedRecords(std::span<char> memory) : memory_(memory) {}
   Header& header() const;
-  absl::Status Load(uint64_t version) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  absl::Status Load() ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Adds a record with room for `byte_count` bytes that begin with `bytes`.
   Block& Write(Key key, Numbers numbers, std::string_view bytes, size_t byte_count)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);

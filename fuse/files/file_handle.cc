@@ -30,7 +30,6 @@ WriteCore::Saved InitialState(WriteAccess access, const std::optional<HandleJour
   uint64_t reported_end = 0;
   if (journal && access != WriteAccess::kNone) {
     const std::optional<WritePosition> saved = journal->LoadPosition();
-    if (journal->id() < journal->shared().first_unused_number()) state.position.MarkStale();
     state = {saved.value_or(state.position), journal->RestoreRemainder(),
              journal->LoadHiddenError()};
     // The choice between the saved positions must outlast the request that it depends on.
@@ -452,8 +451,7 @@ absl::Status FileHandle::QueryEnd(FileEnds& ends) {
   {
     absl::MutexLock lock(&state_->mutex);
     // If the file lacks the handle's last write, the mount may have missed a rotation in an outage.
-    const WritePosition& position = state_->core.position();
-    if (!position.may_be_stale() && !position.HasWrittenPast(*size)) return absl::OkStatus();
+    if (!state_->core.position().HasWrittenPast(*size)) return absl::OkStatus();
   }
   const absl::StatusOr<FileStatus> status = file_->Stat();
   if (!status.ok() && !HasReason(status.status(), v1::NO_ENTRY)) return status.status();

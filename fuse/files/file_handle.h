@@ -133,14 +133,14 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   std::optional<uint64_t> cached_size() const { return cached_size_; }
 
   // Records the process that has opened the handle, and whether with O_WRONLY and O_APPEND. Call it
-  // before other threads can find the handle. `uid` is unknown for a handle from release 0.3.0.
-  void SetOpener(pid_t process, bool is_append_only, std::optional<uid_t> uid) {
+  // before other threads can find the handle.
+  void SetOpener(pid_t process, bool is_append_only, uid_t uid) {
     opener_uid_ = uid;
     opener_ = process;
     is_append_only_ = is_append_only;
   }
   pid_t opener() const { return opener_; }
-  std::optional<uid_t> opener_uid() const { return opener_uid_; }
+  uid_t opener_uid() const { return opener_uid_; }
   bool is_append_only() const { return is_append_only_; }
   // The thread of the last write, which after a fork is not of the opener. 0 if it is unknown.
   void SetLastWriter(pid_t thread) { last_writer_.store(thread, std::memory_order_relaxed); }
@@ -218,7 +218,7 @@ class FileHandle : public std::enable_shared_from_this<FileHandle> {
   InodeId target_, log_node_, lock_target_;  // constant once the kernel knows the handle
   bool is_sealed_ = false;                   // the same
   pid_t opener_ = 0;
-  std::optional<uid_t> opener_uid_;
+  uid_t opener_uid_ = 0;
   bool is_append_only_ = false;
   std::atomic<pid_t> last_writer_ = 0;
   std::atomic<bool> is_read_unchecked_ = false;

@@ -30,14 +30,14 @@ LineBuffer::Remainder DecodeRemainder(const SharedRecords::Record& record, bool 
 }  // namespace
 
 void HandleJournal::SaveOpened(const Opened& opened) const {
-  if (opened.is_through_log) journal_->records.RaiseVersion(SharedRecords::kVersionWithSealedNodes);
+  constexpr uint64_t kHasUid = 1;  // release 0.6.0 ignores the uid without it
   journal_->records.Put(
       {RecordKind::kFileHandle, id_, opened.inode.value()},
       {opened.request, opened.access, static_cast<uint64_t>(opened.process),
        uint64_t{opened.has_set_id}, uint64_t{opened.cached_size.has_value()},
        opened.cached_size.value_or(0), opened.file.value(), uint64_t{opened.is_read_unchecked},
        uint64_t{opened.is_sealed}, uint64_t{opened.is_through_log}, uint64_t{opened.is_append_only},
-       uint64_t{opened.uid.has_value()}, opened.uid.value_or(0)});
+       kHasUid, opened.uid});
 }
 
 std::vector<HandleJournal::Opened> HandleJournal::LoadAll(const RestartJournal& journal) {
@@ -56,8 +56,7 @@ std::vector<HandleJournal::Opened> HandleJournal::LoadAll(const RestartJournal& 
          .is_sealed = record.number(8) != 0,
          .is_through_log = record.number(9) != 0,
          .is_append_only = record.number(10) != 0,
-         .uid = record.number(11) != 0 ? std::optional(static_cast<uid_t>(record.number(12)))
-                                       : std::nullopt});
+         .uid = static_cast<uid_t>(record.number(12))});
   return all;
 }
 

@@ -31,7 +31,7 @@ class HandleJournal {
     std::optional<uint64_t> cached_size;  // see FileHandle::cached_size
     bool is_read_unchecked = false;
     bool is_sealed = false, is_through_log = false, is_append_only = false;  // as in FileHandle
-    std::optional<uid_t> uid;  // release 0.3.0 does not save it
+    uid_t uid = 0;
   };
   // The owners that may hold locks through the handle: whether it is a flock, and the owner's id.
   using LockOwners = std::set<std::pair<bool, uint64_t>>;

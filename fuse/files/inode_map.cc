@@ -93,9 +93,6 @@ void InodeMap::Adopt(InodeId inode) {
 }
 
 void InodeMap::AddLookups(InodeId inode, uint64_t count) {
-  // Release 0.3.0 would take the id of a sealed node for an inode number.
-  if (records_ != nullptr && IsSealedNode(inode))
-    records_->RaiseVersion(SharedRecords::kVersionWithSealedNodes);
   absl::MutexLock lock(&mutex_);
   nodes_[inode].lookups += count;
 }
@@ -305,12 +302,6 @@ std::optional<FileStatus> InodeMap::CachedFileStatus(InodeId inode) const {
   if (node == nodes_.end() || node->second.cached == nullptr) return std::nullopt;
   if (!node->second.cached->last_status.inode) return std::nullopt;
   return node->second.cached->last_status;
-}
-
-bool InodeMap::WasCached(InodeId inode) const {
-  absl::MutexLock lock(&mutex_);
-  const auto node = nodes_.find(inode);
-  return node != nodes_.end() && node->second.cached != nullptr;
 }
 
 std::optional<FileStatus> InodeMap::LastStatus(InodeId inode) const {

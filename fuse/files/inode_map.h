@@ -124,7 +124,6 @@ class InodeMap {
   bool BeginCachedRead(InodeId inode, uint64_t final_size);
   // Returns the status that was last reported for a file that uses the page cache.
   std::optional<FileStatus> CachedFileStatus(InodeId inode) const;
-  bool WasCached(InodeId inode) const;
 
   // Returns true if the inode has a nonzero lookup count.
   bool Knows(InodeId inode) const;

@@ -11,7 +11,7 @@ namespace {
 // A request of the kernel has at most this many pages. A write that is one page smaller is never
 // split, whatever its alignment.
 constexpr uint64_t kPagesPerRequest = 256;
-// With smaller records, release 0.3.0 gives short counts to leave room for a remainder.
+// With smaller records, writes get short counts to leave room for a remainder, as in release 0.6.0.
 constexpr uint64_t kMinUnreservedRecordBytes = 768 << 10;
 
 }  // namespace

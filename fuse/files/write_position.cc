@@ -6,9 +6,9 @@
 namespace appendfs::fuse {
 namespace {
 
-// Release 0.3.0 ignores the last two flags, and never sets them.
-constexpr uint64_t kHasNextFlag = 1, kWroteAllFlag = 2, kExactFlag = 4, kSoughtFlag = 8,
-                   kCurrentFlag = 16;
+constexpr uint64_t kHasNextFlag = 1, kWroteAllFlag = 2, kExactFlag = 4, kSoughtFlag = 8;
+// Always set, because release 0.6.0 takes a position without it for stale.
+constexpr uint64_t kCurrentFlag = 16;
 
 }  // namespace
 
@@ -21,14 +21,12 @@ WritePosition::WriteKind WritePosition::Classify(uint64_t offset, const FileEnds
     if (wrote_all_) return WriteKind::kGap;
   }
   if (!is_exact && IsReportedEnd(offset, ends)) return WriteKind::kAppend;
-  if (ends.rotated && may_be_stale_ && offset >= *ends.rotated && offset >= next_)
-    return WriteKind::kAppend;
   // After a lost record, a program cannot learn the exact end of a rotated log.
   if (ends.rotated == offset && has_sought_) return WriteKind::kAppend;
   if (ends.is_through_log) return WriteKind::kRefused;
 
   const std::optional<uint64_t> size = ends.rotated ? ends.rotated : ends.queried;
-  if (offset < next_ && (size || !may_be_stale_)) return WriteKind::kRefused;
+  if (offset < next_) return WriteKind::kRefused;
   if (!size) return WriteKind::kQueryEnd;
   const uint64_t end = EndOfOwnData(*size);
   if (offset == end) return here;
@@ -66,7 +64,7 @@ bool WritePosition::SetReportedEnd(uint64_t size) {
 void WritePosition::Advance(uint64_t offset, uint64_t size) {
   if (offset < next_) wrote_all_ = false;  // the program's offsets are no longer those of the log
   next_ = offset + size;
-  has_sought_ = may_be_stale_ = false;
+  has_sought_ = false;
 }
 
 void WritePosition::OnQueued(WriteKind kind, uint64_t offset, uint64_t size) {
@@ -98,8 +96,7 @@ void WritePosition::OnLost() {
 
 WritePosition::Encoded WritePosition::Encode() const {
   return {(next_ ? kHasNextFlag : 0) | (wrote_all_ ? kWroteAllFlag : 0) |
-              (exactly_ ? kExactFlag : 0) | (has_sought_ ? kSoughtFlag : 0) |
-              (may_be_stale_ ? 0 : kCurrentFlag),
+              (exactly_ ? kExactFlag : 0) | (has_sought_ ? kSoughtFlag : 0) | kCurrentFlag,
           next_.value_or(0)};
 }
 
@@ -109,7 +106,6 @@ WritePosition WritePosition::Decode(Encoded encoded) {
   position.wrote_all_ = (encoded.flags & kWroteAllFlag) != 0;
   position.exactly_ = (encoded.flags & kExactFlag) != 0;
   position.has_sought_ = (encoded.flags & kSoughtFlag) != 0;
-  position.may_be_stale_ = (encoded.flags & kCurrentFlag) == 0;
   return position;
 }
 

@@ -67,11 +67,6 @@ class WritePosition {
   // Records the loss of a record after its write had returned. No other data may take its place.
   void OnLost();
 
-  // The daemon of release 0.3.0 stops saving a position when the file is rotated. Such a position
-  // may be stale until the handle's next write.
-  void MarkStale() { may_be_stale_ = true; }
-  bool may_be_stale() const { return may_be_stale_; }
-
   // The position as two numbers, for the mount's shared memory.
   struct Encoded {
     uint64_t flags = 0, next = 0;
@@ -89,7 +84,6 @@ class WritePosition {
   bool wrote_all_;
   bool exactly_ = false;
   bool has_sought_ = false;
-  bool may_be_stale_ = false;
 };
 
 }  // namespace appendfs::fuse

@@ -264,8 +264,8 @@ absl::StatusOr<Listing> DirectoryTracker::ListRemovedSince(InodeId inode, uint64
   request.set_from_sequence(since_ns / 1000);
   for (bool has_more = master != nullptr; has_more && removed.size() < kMaxNames;) {
     const absl::StatusOr<v1::ListLostNamesResponse> answer = master->ListLostNames(request);
-    // A master of release 0.3.0 does not know the request, and a guest's directory may be gone.
-    if (HasReason(answer.status(), v1::INVALID) || HasReason(answer.status(), v1::NO_ENTRY)) break;
+    // A guest's directory may be gone.
+    if (HasReason(answer.status(), v1::NO_ENTRY)) break;
     APPENDFS_RETURN_IF_ERROR(answer.status());
     const v1::ListLostNamesResponse& page = *answer;
     for (const v1::LostName& lost : page.names())

@@ -11,13 +11,12 @@ namespace appendfs::fuse {
 
 // One end of the socket between a keeper and its daemon. A message is a list of strings, each
 // ending in NUL, and may carry descriptors. The keeper is never upgraded, so a daemon must
-// understand the messages of all earlier releases. Unknown messages are ignored.
+// understand the messages of release 0.6.0 and of all later ones. Unknown messages are ignored.
 //
 //   message  sender  further strings                          descriptors
 //   start    keeper  flags, source, masters, subdirectory,    the shared memory, and those of
 //                    mount point, one string per option       the first `ready`
-//   ready    daemon  (it serves requests)                     /dev/fuse; the spool directory, which
-//                                                             a keeper of 0.4.0 does not pass on
+//   ready    daemon  (it serves requests)                     /dev/fuse; the spool directory
 //   ending   daemon  (it unmounts, and needs no successor)
 //   discard  keeper  (the next stop signal drops the queues)
 class KeeperChannel {

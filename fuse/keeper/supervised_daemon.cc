@@ -71,12 +71,7 @@ absl::Status SupervisedDaemon::OpenJournal(int memory) {
     return ErrnoError("map", "the keeper's shared memory (see ulimit -v)", errno);
   // A core dump would allocate every page of the sparse memory.
   (void)madvise(bytes, size, MADV_DONTDUMP);
-  const uint64_t version = options_.lines ? SharedRecords::kVersionWithLogs
-                           : options_.offline || options_.inotify
-                               ? SharedRecords::kVersionWithOffline
-                               : SharedRecords::kBaseVersion;
-  APPENDFS_ASSIGN_OR_RETURN(records_,
-                            SharedRecords::Open({static_cast<char*>(bytes), size}, version));
+  APPENDFS_ASSIGN_OR_RETURN(records_, SharedRecords::Open({static_cast<char*>(bytes), size}));
   journal_ = std::make_unique<RestartJournal>(*records_);
   requests_ = std::make_unique<PendingRequests>(*journal_);
   return absl::OkStatus();

@@ -33,18 +33,6 @@ bool MayHaveSuccessor(const OpenedFile& file) {
                    : HasReason(file.status(), v1::NO_ENTRY);
 }
 
-// Returns true if a handle of the log node uses the page cache, which only a daemon of release
-// 0.3.0 allows. Writes through the node would add zeros to its reads.
-bool HasCachedHandle(MountState& state, InodeId node) {
-  return state.inodes.WasCached(node) && !state
-                                              .HandlesOf(node,
-                                                         [node](const FileHandle& handle) {
-                                                           return handle.node() == node &&
-                                                                  handle.cached_size();
-                                                         })
-                                              .empty();
-}
-
 // The kernel has checked the permissions of only one of the two files behind a log node. Reads come
 // from the rotated file, and writes go to the current one.
 OpenedFile OpenLogNode(MountState& state, const OutageGuard& guard, InodeId node,
@@ -54,7 +42,6 @@ OpenedFile OpenLogNode(MountState& state, const OutageGuard& guard, InodeId node
     APPENDFS_RETURN_IF_ERROR(guard.Require(node, ToKnownNode(rotated), kMayRead));
   if ((flags & O_TRUNC) != 0) return RotatedFileError(node);
   if (!IsWritable(flags)) return OpenInodeAs(state, guard, node, flags);
-  if (HasCachedHandle(state, node)) return RotatedFileError(node);
   for (int attempt = 1;; ++attempt) {
     APPENDFS_ASSIGN_OR_RETURN(const FileStatus current, state.StatLog(node));
     if (Permissions::Of(current) != Permissions::Of(rotated))

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "client/spool/provisional_inode.h"
 #include "fuse/files/page_cache_read.h"
 #include "fuse/kernel/attributes.h"
 #include "fuse/kernel/caller.h"

@@ -28,7 +28,7 @@ bool HoldsLog(fuse_req_t request, InodeId node) {
     if (handle->access() == WriteAccess::kNone ||
         state.LogOf(handle->target()) != state.LogOf(node))
       continue;
-    if (handle->opener_uid().value_or(caller.uid) == caller.uid) return true;
+    if (handle->opener_uid() == caller.uid) return true;
     files.insert({handle->inode(), state.offline->RealInodeOr(handle->inode())});
   }
   if (caller.pid == 0) return false;

@@ -21,18 +21,6 @@ constexpr Duration kRootWait = std::chrono::seconds(1);
 constexpr Duration kBriefRootWait = std::chrono::milliseconds(50);
 constexpr Duration kBriefRootWaitsFor = std::chrono::seconds(5);
 
-// Returns what a stat of the node may answer during an outage. A daemon of release 0.3.0 passes on
-// no attributes of its open files, so those of their logs have to do.
-std::optional<FileStatus> LastStatusOf(MountState& state, InodeId node, bool is_open) {
-  std::optional<FileStatus> last = state.inodes.LastStatus(node);
-  if (last || !is_open) return last;
-  if (const absl::StatusOr<FileStatus> current = state.StatLog(node); current.ok()) {
-    last = *current;
-    last->size = 0;
-  }
-  return last;
-}
-
 }  // namespace
 
 SpoolMonitor::SpoolMonitor(Client& client, bool enabled)
@@ -141,10 +129,10 @@ absl::StatusOr<FileStatus> MountState::Stat(InodeId node) {
   const bool is_settled = counts_pending && promised > inodes.LargestSize(node) &&
                           offline->FindPendingBytes(node, log).bytes == 0;
   const bool is_own_file = file != nullptr && file->inode() == inode;
-  absl::StatusOr<FileStatus> status =
-      offline != nullptr ? offline->StatOr(inode, LastStatusOf(*this, node, file != nullptr))
-      : is_own_file      ? file->Stat()
-                         : client.Stat(inode);
+  absl::StatusOr<FileStatus> status = offline != nullptr
+                                          ? offline->StatOr(inode, inodes.LastStatus(node))
+                                      : is_own_file ? file->Stat()
+                                                    : client.Stat(inode);
   if (node == inode && HasReason(status.status(), v1::NO_ENTRY)) return StatLogNode(node, status);
   if (!status.ok() || status->type != v1::REGULAR) return status;
   status->inode = node;

@@ -70,6 +70,16 @@ TEST(SharedRecords, Reserve_DoesNotStartWithAnErasedRecordsBytes) {
   EXPECT_EQ(memory.Open()->List(kAnyKind).at(0).bytes.back(), 'y');
 }
 
+TEST(SharedRecords, Version_IsCompatibleWithRelease060InBothDirections) {
+  KillableMemory memory;
+  memory.Open()->Put({kAnyKind, 1}, {1}, "x");
+  EXPECT_EQ(memory.bytes()[8], 5);
+  for (const char version : {'\1', '\2', '\3', '\4'}) {
+    memory.bytes()[8] = version;
+    EXPECT_EQ(memory.Open()->List(kAnyKind).at(0).bytes, "x");
+  }
+}
+
 TEST(SharedRecords, OtherVersionOrCorruptBlock_IsRefusedAndLeftUnchanged) {
   for (const auto& [offset, reason] :
        {std::pair(8, v1::VERSION_MISMATCH), std::pair(1, v1::INVALID), std::pair(23, v1::INVALID),

@@ -68,13 +68,8 @@ TEST(WritePosition, AppendFlagTakenAway_WritesOn) {
   EXPECT_EQ(position.Classify(7, {}), WriteKind::kRefused);
 }
 
-TEST(WritePosition, SavedByRelease030BeforeARotation_ContinuesOnceAtAnyLaterOffset) {
-  WritePosition position = WritePosition::Decode(WritePosition::Decode({3, 6}).Encode());
-  EXPECT_EQ(position.Classify(30, {.queried = 6}), WriteKind::kGap);
-  EXPECT_EQ(position.Classify(3, {.rotated = 6}), WriteKind::kRefused);
-  EXPECT_EQ(position.Classify(30, {.rotated = 6}), WriteKind::kAppend);
-  position.OnQueued(WriteKind::kAppend, 30, 5);
-  EXPECT_EQ(WritePosition::Decode(position.Encode()).Classify(40, {.rotated = 6}), WriteKind::kGap);
+TEST(WritePosition, Encoded_HasTheFlagThatRelease060Needs) {
+  EXPECT_EQ(WritePosition(/*from_empty=*/false).Encode().flags, 16u);
 }
 
 }  // namespace
