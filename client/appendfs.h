@@ -133,8 +133,7 @@ struct NodeSpec {
   // it does not go to the trash.
   bool unfinished = false;
   // With `unfinished` and `open`: no reader or rule sees the file until Client::Link gives it a
-  // name, and the cluster deletes it if it is closed before that. Masters of release 0.5.0 give it
-  // its name at once; its `nlink` then is 1.
+  // name, and the cluster deletes it if it is closed before that.
   bool unnamed = false;
 };
 
@@ -351,7 +350,7 @@ class Client {
   virtual InodeId root() const { return kRootInode; }
   virtual bool is_read_only() const { return false; }
   // Returns the root's path in the cluster, such as "/hosts/web1", for a host with a directory of
-  // its own. Empty for other clients, and with a master of release 0.5.0.
+  // its own. Empty for other clients.
   virtual std::string root_path() const { return ""; }
   // Returns true for a guest whose files all belong to one user.
   virtual bool has_owner() const { return false; }

@@ -15,7 +15,6 @@ class LogQueries {
   // out a last chunk that is not at rest.
   virtual absl::StatusOr<DirectoryPage> ListEntries(v1::ReadDirectoryRequest request,
                                                     bool with_lengths) = 0;
-  // A master of release 0.3.0 refuses these two with INVALID.
   virtual absl::StatusOr<v1::ListLogsResponse> ListLogs(v1::ListLogsRequest request) = 0;
   virtual absl::StatusOr<v1::ListLostNamesResponse> ListLostNames(
       v1::ListLostNamesRequest request) = 0;

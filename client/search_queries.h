@@ -1,6 +1,5 @@
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,9 +17,8 @@ class SearchQueries {
 
   virtual ~SearchQueries() = default;
 
-  // Returns nullopt if the master is of release 0.5.0.
-  virtual absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
-      v1::PlanSearchRequest request) = 0;
+  // The master leaves an item empty if it cannot plan it.
+  virtual absl::StatusOr<v1::PlanSearchResponse> PlanSearch(v1::PlanSearchRequest request) = 0;
   // Adds the lengths of open chunks, with one request for each primary. An entry whose last chunk
   // is being recovered, or has been closed since, gets an error.
   virtual std::vector<absl::StatusOr<FileStatus>> AddLengths(

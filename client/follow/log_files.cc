@@ -35,23 +35,22 @@ class LogFileFinder {
 
   absl::StatusOr<std::vector<Found>> Find(const std::vector<LogQuery>& queries) {
     std::vector<Found> found(queries.size());
-    const absl::StatusOr<bool> is_indexed = AskMaster(queries, found);
+    auto* const master = dynamic_cast<LogQueries*>(&names_.client());
+    const absl::StatusOr<bool> is_indexed = master ? AskMaster(*master, queries, found) : false;
     // A directory that has just been removed has no files, but its lost names remain.
     if (HasReason(is_indexed.status(), v1::NO_ENTRY)) return found;
-    const bool is_older_master = HasReason(is_indexed.status(), v1::INVALID);
-    if (!is_older_master) APPENDFS_RETURN_IF_ERROR(is_indexed.status());
-    if (is_indexed.value_or(false)) return found;
+    APPENDFS_RETURN_IF_ERROR(is_indexed.status());
+    if (*is_indexed) return found;
     for (size_t i = 0; i < queries.size(); ++i)
-      if (queries[i].is_rotated || (is_older_master && !queries[i].name.empty()))
+      if (queries[i].is_rotated || (master == nullptr && !queries[i].name.empty()))
         APPENDFS_RETURN_IF_ERROR(FilterListing(queries[i], found[i]));
     return found;
   }
 
  private:
   // Returns false if the master has left the files to the client.
-  absl::StatusOr<bool> AskMaster(const std::vector<LogQuery>& queries, std::vector<Found>& found) {
-    auto* const master = dynamic_cast<LogQueries*>(&names_.client());
-    if (master == nullptr) return MakeError(v1::INVALID, "this client cannot list logs");
+  absl::StatusOr<bool> AskMaster(LogQueries& master, const std::vector<LogQuery>& queries,
+                                 std::vector<Found>& found) {
     bool is_indexed = true;
     for (size_t next = 0; next < queries.size();) {
       v1::ListLogsRequest request;
@@ -66,7 +65,7 @@ class LogFileFinder {
         query.set_name(queries[i].name);
         if (!found[i].files.empty()) query.set_before_offset(found[i].files.begin()->first);
       }
-      APPENDFS_ASSIGN_OR_RETURN(const v1::ListLogsResponse response, master->ListLogs(request));
+      APPENDFS_ASSIGN_OR_RETURN(const v1::ListLogsResponse response, master.ListLogs(request));
       if (response.logs().empty() || response.logs_size() > request.queries_size())
         return MakeError(v1::INPUT_OUTPUT, "the master has sent a malformed list of logs");
       is_indexed &= response.is_indexed();
@@ -101,10 +100,7 @@ class LogFileFinder {
         files_by_log_[log].push_back(std::move(entry));
       }
     }
-    for (DirectoryEntry& entry : files_by_log_[query.log]) {
-      if (entry.status->rotated && entry.status->growing) {  // an older master is sealing it
-        APPENDFS_ASSIGN_OR_RETURN(entry.status, names_.client().Stat(entry.inode));
-      }
+    for (const DirectoryEntry& entry : files_by_log_[query.log]) {
       const FileStatus& file = *entry.status;
       if (!file.rotated || file.log_offset + file.size > query.from_offset)
         found.files[file.log_offset] = entry;

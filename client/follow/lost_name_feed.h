@@ -27,7 +27,7 @@ class LostNameFeed {
   absl::Status BeginRound();
   void EndRound(const std::set<InodeId>& in_use);
 
-  // Returns false with a master of release 0.3.0.
+  // Returns false before the first round, and for a client that does not implement LogQueries.
   bool is_supported() const { return round_ != 0; }
   // Returns true if the master may have forgotten names that the follower has not seen. An idle
   // follower runs no rounds and misses nothing, so only `lag` counts: the time since the follower

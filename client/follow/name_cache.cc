@@ -215,8 +215,7 @@ absl::StatusOr<v1::ListLostNamesResponse> NameCache::ListLostNames(InodeId direc
   request.set_from_sequence(from);
   for (bool has_more = master != nullptr; has_more;) {
     const absl::StatusOr<v1::ListLostNamesResponse> page = master->ListLostNames(request);
-    if (HasReason(page.status(), v1::INVALID) || HasReason(page.status(), v1::NO_ENTRY))
-      return v1::ListLostNamesResponse();
+    if (HasReason(page.status(), v1::NO_ENTRY)) return v1::ListLostNamesResponse();
     APPENDFS_RETURN_IF_ERROR(page.status());
     all.MergeFrom(*page);
     has_more = page->has_more();

@@ -29,9 +29,9 @@ std::string_view StemOf(std::string_view log);
 // Resolves a path, and guesses which other files have had it. Not thread-safe.
 //
 // The guess is for what the master's lost names do not show: a symlink that was pointed at one
-// dated file after the other, and renames that the master has forgotten or, in release 0.3.0, never
-// recorded. Such a file has a rotated name (IsRotatedName) in the same directory, and a higher
-// inode number than every such file before, because the master allocates them in increasing order.
+// dated file after the other, and renames that the master has forgotten. Such a file has a rotated
+// name (IsRotatedName) in the same directory, and a higher inode number than every such file
+// before, because the master allocates them in increasing order.
 class RotationTracker {
  public:
   struct Location {

@@ -498,7 +498,6 @@ OpenFiles::Hooks ClientComponents::MakeHooks() {
   hooks.make_state = [this](InodeId inode, const v1::FilePlan* plan) {
     std::shared_ptr<FileState> state = MakeState(inode, plan);
     if (journal_ == nullptr) return state;
-    if (state->log != inode) journal_->records.RaiseVersion(SharedRecords::kVersionWithLogs);
     journal_->records.Put({RecordKind::kOpenFile, inode.value()},
                           {uint64_t{state->final_size.has_value()}, state->final_size.value_or(0),
                            state->log.value(), state->log_offset, uint64_t{state->is_rotated}},
@@ -682,10 +681,9 @@ void ClientComponents::ForgetIfGone(InodeId inode, const absl::Status& status) {
 }
 
 absl::StatusOr<v1::FilePlan> ClientComponents::GetPlan(InodeId inode, const v1::ChunkPage& page,
-                                                       uint32_t from_index, Duration deadline) {
+                                                       Duration deadline) {
   v1::GetPlanRequest request;
   request.set_inode(inode.value());
-  request.set_from_index(from_index);
   *request.mutable_page() = page;
   return session_->Call(std::move(request), deadline);
 }

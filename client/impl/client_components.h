@@ -109,7 +109,7 @@ class ClientComponents final : public AppendComponents, Session::Listener, PlanS
     return appender == nullptr ? true : appender->AwaitDelivery();
   }
   absl::StatusOr<v1::FilePlan> GetPlan(InodeId inode, const v1::ChunkPage& page,
-                                       uint32_t from_index, Duration deadline) override;
+                                       Duration deadline) override;
   // Looks up a name and registers the file as open, in one request.
   absl::StatusOr<v1::Entry> LookupAndOpen(InodeId parent, std::string_view name);
   // Cleans up after a request that should have registered `name` as open and ended with `status`.

@@ -530,7 +530,7 @@ absl::StatusOr<std::vector<v1::Chunk>> ClientImpl::Chunks(InodeId inode) {
   std::vector<v1::Chunk> chunks;
   for (v1::ChunkPage page;;) {
     APPENDFS_ASSIGN_OR_RETURN(const v1::FilePlan plan,
-                              components_->GetPlan(inode, page, 0, Deadline()));
+                              components_->GetPlan(inode, page, Deadline()));
     // After a merge, the page may start with a chunk that replaces some of the previous page.
     const uint64_t begin = plan.chunks().empty() ? 0 : plan.chunks(0).base_offset();
     while (!chunks.empty() && chunks.back().base_offset() >= begin) chunks.pop_back();
@@ -544,8 +544,7 @@ absl::StatusOr<std::vector<v1::Chunk>> ClientImpl::ChunksAt(InodeId inode, FileO
   v1::ChunkPage page;
   page.set_offset(offset.bytes());
   page.set_limit(256);  // enough that parallel searches rarely wait at the end of a page
-  APPENDFS_ASSIGN_OR_RETURN(const v1::FilePlan plan,
-                            components_->GetPlan(inode, page, 0, Deadline()));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::FilePlan plan, components_->GetPlan(inode, page, Deadline()));
   return std::vector<v1::Chunk>(plan.chunks().begin(), plan.chunks().end());
 }
 
@@ -562,20 +561,13 @@ absl::Status ClientImpl::SearchChunk(const std::string& address, const v1::Searc
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::optional<v1::PlanSearchResponse>> ClientImpl::PlanSearch(
-    v1::PlanSearchRequest request) {
-  constexpr uint32_t kProtocolWithPlans = 14;
+absl::StatusOr<v1::PlanSearchResponse> ClientImpl::PlanSearch(v1::PlanSearchRequest request) {
   const bool is_empty = request.directories().empty() && request.files().empty();
-  absl::StatusOr<v1::PlanSearchResponse> plan =
-      session_.Call(std::move(request), Deadline(), kProtocolWithPlans);
-  // An older master may also have become the leader during the session. One that knows the request
-  // reports each problem with an item by leaving that empty.
-  if (HasReason(plan.status(), v1::NOT_SUPPORTED) || HasReason(plan.status(), v1::INVALID))
-    return std::nullopt;
+  absl::StatusOr<v1::PlanSearchResponse> plan = session_.Call(std::move(request), Deadline());
   APPENDFS_RETURN_IF_ERROR(plan.status());
   if (!is_empty && plan->directories().empty() && plan->files().empty())
     return MakeError(v1::INPUT_OUTPUT, "the master has sent an empty plan for a search");
-  return std::optional(*std::move(plan));
+  return plan;
 }
 
 void ClientImpl::ScanChunks(std::vector<Scan>& scans) {

@@ -62,8 +62,7 @@ class ClientImpl final : public Client,
       v1::ListLostNamesRequest request) override {
     return session_.Call(std::move(request), Deadline());
   }
-  absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
-      v1::PlanSearchRequest request) override;
+  absl::StatusOr<v1::PlanSearchResponse> PlanSearch(v1::PlanSearchRequest request) override;
   std::vector<absl::StatusOr<FileStatus>> AddLengths(
       const std::vector<v1::Entry>& entries) override {
     return statuses_.CompleteUnchanged(entries);

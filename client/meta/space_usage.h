@@ -30,10 +30,7 @@ inline absl::StatusOr<SpaceUsage> GetSpaceUsage(Client& client, InodeId director
   const absl::StatusOr<std::string> value = client.GetXattr(directory, kQuotaAttribute);
   if (value.ok() && !quota.ParseFromString(*value))
     return MakeError(v1::INPUT_OUTPUT, "the master's quota information cannot be parsed");
-  // An older master does not know the quota attribute.
-  const bool none =
-      HasReason(value.status(), v1::NO_ATTRIBUTE) || HasReason(value.status(), v1::NOT_SUPPORTED);
-  if (!value.ok() && !none) return value.status();
+  if (!value.ok() && !HasReason(value.status(), v1::NO_ATTRIBUTE)) return value.status();
 
   SpaceUsage usage{.total_bytes = cluster.total_bytes,
                    .free_bytes = cluster.available_bytes,

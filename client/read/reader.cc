@@ -141,14 +141,11 @@ absl::StatusOr<Piece> Reader::Locate(uint64_t offset, bool refresh, Duration dea
 }
 
 absl::StatusOr<std::optional<v1::Chunk>> Reader::Refresh(uint64_t offset, uint32_t limit,
-                                                         Duration deadline, uint32_t from_index) {
+                                                         Duration deadline) {
   v1::ChunkPage page;
   page.set_offset(offset);
   page.set_limit(limit);
-  APPENDFS_ASSIGN_OR_RETURN(const v1::FilePlan plan,
-                            shared_.plans.GetPlan(inode_, page, from_index, deadline));
-  // An older master has nothing at this index after it dropped an empty last chunk.
-  if (plan.chunks().empty() && from_index > 0) return Refresh(offset, limit, deadline);
+  APPENDFS_ASSIGN_OR_RETURN(const v1::FilePlan plan, shared_.plans.GetPlan(inode_, page, deadline));
   absl::MutexLock lock(&mutex_);
   chunks_.Merge(plan);
   const v1::Chunk* last = chunks_.last();
@@ -157,15 +154,11 @@ absl::StatusOr<std::optional<v1::Chunk>> Reader::Refresh(uint64_t offset, uint32
 
 absl::StatusOr<std::optional<v1::Chunk>> Reader::RefreshEnd(Duration deadline) {
   uint64_t offset = 0;
-  uint32_t index = 0;
   {
     absl::MutexLock lock(&mutex_);
-    if (const v1::Chunk* last = chunks_.last()) {
-      offset = last->base_offset();
-      index = last->index();
-    }
+    if (const v1::Chunk* last = chunks_.last()) offset = last->base_offset();
   }
-  return Refresh(offset, kReadPageChunks, deadline, index);
+  return Refresh(offset, kReadPageChunks, deadline);
 }
 
 absl::Status Reader::LoadMissingPage(uint64_t offset, uint64_t length, uint32_t limit,

@@ -20,10 +20,9 @@ namespace appendfs {
 class PlanSource {
  public:
   virtual ~PlanSource() = default;
-  // Returns a page of the file's chunks. A master that does not know pages returns all chunks from
-  // `from_index` on instead.
+  // Returns a page of the file's chunks.
   virtual absl::StatusOr<v1::FilePlan> GetPlan(InodeId inode, const v1::ChunkPage& page,
-                                               uint32_t from_index, Duration deadline) = 0;
+                                               Duration deadline) = 0;
   // Returns the file's current size if it is known without a request and `last` is still the file's
   // last chunk. `last` is null for a file without chunks.
   virtual std::optional<uint64_t> SizeNow(InodeId, const v1::Chunk* /*last*/) {
@@ -92,7 +91,7 @@ class Reader : public std::enable_shared_from_this<Reader> {
   // the last chunk according to this response, if the file has any. Do not take it from `chunks_`
   // afterwards, which an older but slower response may have overwritten.
   absl::StatusOr<std::optional<v1::Chunk>> Refresh(uint64_t offset, uint32_t limit,
-                                                   Duration deadline, uint32_t from_index = 0);
+                                                   Duration deadline);
   // Like Refresh, from the last known chunk on.
   absl::StatusOr<std::optional<v1::Chunk>> RefreshEnd(Duration deadline);
   // Gets a page from the master if the range lacks a chunk before the file's last one.

@@ -103,13 +103,10 @@ absl::StatusOr<TimeIndexReader::ChunkTimes> TimeIndexReader::ReadFromAnyReplica(
   request.set_grant(chunk.grant());
   absl::Status error = MakeError(
       v1::UNREACHABLE, StrCat("no intact replica of chunk=", chunk.handle(), " is reachable"));
-  bool has_old_server = false;
   std::optional<ChunkTimes> inexact;
   for (const v1::ServerAddress& replica : file_.shared().replicas.order().Order(piece)) {
     const absl::StatusOr<v1::TimeIndexResponse> response = Call(replica, request);
     APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
-    // A server of an older release refuses a call that it does not know with INVALID.
-    has_old_server = has_old_server || HasReason(response.status(), v1::INVALID);
     if (!response.ok()) {
       error = response.status();
       continue;
@@ -127,10 +124,7 @@ absl::StatusOr<TimeIndexReader::ChunkTimes> TimeIndexReader::ReadFromAnyReplica(
                       StrCat("chunk=", chunk.handle(), " is incomplete on ", replica.address()));
   }
   if (inexact) return *std::move(inexact);
-  if (!has_old_server) return error;
-  times.spans = {
-      {FileOffset(times.begin), FileOffset(times.end), AppendTime::kUnknownSecond, false}};
-  return times;
+  return error;
 }
 
 absl::StatusOr<v1::TimeIndexResponse> TimeIndexReader::Call(const v1::ServerAddress& replica,

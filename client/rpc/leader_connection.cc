@@ -382,7 +382,7 @@ void LeaderConnection::WhenNewer(const LeaderLink& route, const absl::Status& wh
 Duration LeaderConnection::LeaseExpiry() const {
   absl::MutexLock lock(&mutex_);
   if (leased_link_ == nullptr) return Duration::zero();
-  // A deposed leader may not know that yet, and older releases do not report their incarnation.
+  // A deposed leader may not know that yet. A link has no incarnation before its greeting.
   const uint64_t answers = leased_link_->incarnation();
   if (is_replicated_ && (answers == 0 || answers != incarnation_)) return Duration::zero();
   return leased_link_->invalidations().lease_expiry();

@@ -39,11 +39,8 @@ absl::StatusOr<std::optional<StoredIdentity>> FindIdentityAfterRefusal(
     const absl::Status& refusal, v1::Role preferred, const SavedIdentities& saved) {
   if (!HasReason(refusal, v1::ACCESS_DENIED)) return std::nullopt;
   const std::string named = ToProto(refusal).cluster_uuid();
-  if (!named.empty()) return saved.FindByCluster(named, preferred);
-  // A master of release 0.3.0 does not name its cluster.
-  const std::vector<std::string> joined = saved.Clusters();
-  if (joined.size() != 1) return std::nullopt;
-  return saved.FindByCluster(joined.front(), preferred);
+  if (named.empty()) return std::nullopt;
+  return saved.FindByCluster(named, preferred);
 }
 
 AddressList SavedMasters(const StoredIdentity& stored) {

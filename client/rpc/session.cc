@@ -156,10 +156,6 @@ void Session::Stop() {
   if (thread_.joinable()) thread_.join();
 }
 
-uint32_t Session::SharedProtocol() const {
-  return std::min(OurProtocol().current(), opening_response().version().current());
-}
-
 void Session::OnExpired(ClientId id) {
   absl::MutexLock lock(&mutex_);
   if (id == id_) expired_ = true;

@@ -126,11 +126,9 @@ class Session {
   bool AwaitAfter(ClientId id, Duration deadline);
 
   // Call and Mutate send a request under the current session, and retry it under the next session
-  // if the current one has expired. Call returns NOT_SUPPORTED instead if the master of the session
-  // is older than the wire version `since`. Such a master would take a guest's unknown request for
-  // one without a session.
+  // if the current one has expired.
   template <class Request>
-  auto Call(Request request, Duration deadline, uint32_t since = 0);
+  auto Call(Request request, Duration deadline);
   template <class Request>
   auto Mutate(Request request, Duration deadline);
   // Returns the source of mutation ids, for callers that send mutations without using `Mutate`.
@@ -143,7 +141,6 @@ class Session {
         options_(std::move(options)),
         mutations_(options_.journal) {}
   void Stop();
-  uint32_t SharedProtocol() const;
   absl::Status OpenNew(Duration deadline);
   void OnOpenFailed(const absl::Status& why);
   // Waits until a deferred session is open. Otherwise returns why it is not.
@@ -196,14 +193,11 @@ class Session {
 };
 
 template <class Request>
-auto Session::Call(Request request, Duration deadline, uint32_t since) {
+auto Session::Call(Request request, Duration deadline) {
   if (absl::Status open = AwaitOpen(deadline); !open.ok())
     return decltype(master_.Call(request, deadline))(std::move(open));
   while (true) {
     const ClientId client = id();
-    if (since != 0 && SharedProtocol() < since)
-      return decltype(master_.Call(request, deadline))(
-          MakeError(v1::NOT_SUPPORTED, "the master is of an older release"));
     request.set_client_id(client.value());
     auto response = master_.Call(request, deadline);
     if (!MayRepeat(response.status(), client, deadline)) return response;

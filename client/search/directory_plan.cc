@@ -55,8 +55,7 @@ absl::Status DirectoryPlan::Fetch(const std::vector<FollowTarget>& targets) {
   // Two directories may have been inside each other, one after the other.
   std::set<Visit> seen;
   while (!visits.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(const bool has_plans, FetchAll(visits));
-    if (!has_plans) break;
+    APPENDFS_RETURN_IF_ERROR(FetchAll(visits));
     for (const Visit& visit : std::exchange(visits, {}))
       if (seen.insert(visit).second) AddVisitsBelow(visit, visits);
   }
@@ -92,7 +91,7 @@ void DirectoryPlan::AddVisitsBelow(const Visit& visit, std::vector<Visit>& visit
       visits.push_back({entry.inode, is_deep ? visit.steps : rest.steps});
 }
 
-absl::StatusOr<bool> DirectoryPlan::FetchAll(const std::vector<Visit>& visits) {
+absl::Status DirectoryPlan::FetchAll(const std::vector<Visit>& visits) {
   std::set<InodeId> missing;
   for (const Visit& visit : visits)
     if (!directories_.contains(visit.directory)) missing.insert(visit.directory);
@@ -103,12 +102,11 @@ absl::StatusOr<bool> DirectoryPlan::FetchAll(const std::vector<Visit>& visits) {
       if (request.directories_size() == kDirectoriesPerPlan) break;
     }
     APPENDFS_ASSIGN_OR_RETURN(auto response, cluster_.PlanSearch(std::move(request)));
-    if (!response) return false;
-    for (int i = 0; i < response->directories_size() && !missing.empty(); ++i)
+    for (int i = 0; i < response.directories_size() && !missing.empty(); ++i)
       missing.erase(missing.begin());
-    Add(*std::move(response));
+    Add(std::move(response));
   }
-  return true;
+  return absl::OkStatus();
 }
 
 void DirectoryPlan::Add(v1::PlanSearchResponse response) {

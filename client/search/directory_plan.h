@@ -82,8 +82,7 @@ class DirectoryPlan final : public ReadingClient, public LogQueries {
   // Looks up the names before the first wildcard, and adds a visit to their directory.
   absl::Status BeginVisit(Visit visit, std::vector<Visit>& visits);
   void AddVisitsBelow(const Visit& visit, std::vector<Visit>& visits) const;
-  // Returns false if the master has no plans.
-  absl::StatusOr<bool> FetchAll(const std::vector<Visit>& visits);
+  absl::Status FetchAll(const std::vector<Visit>& visits);
   void Add(v1::PlanSearchResponse response);
   const Directory* Find(InodeId inode) const;
   // A caller that finds an inode gone looks for its successor or its lost name, which are newer

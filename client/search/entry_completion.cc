@@ -32,8 +32,8 @@ std::vector<CompletedEntry> CompleteEntries(SearchQueries& cluster,
       if (request.files_size() < SearchQueries::kFilesPerPlan)
         request.add_files(entries[i].attributes().inode());
     auto response = cluster.PlanSearch(std::move(request));
-    if (!response.ok() || !response->has_value()) break;
-    auto& plans = *(*response)->mutable_files();
+    if (!response.ok()) break;
+    auto& plans = *response->mutable_files();
     std::vector<v1::Entry> fetched;
     for (const v1::FilePlan& plan : plans) fetched.push_back(EntryOfPlan(plan));
     const std::vector<absl::StatusOr<FileStatus>> statuses = cluster.AddLengths(fetched);

@@ -57,7 +57,7 @@ absl::StatusOr<std::shared_ptr<File>> FilePlanner::Take(InodeId inode, PlannedFi
                                                         bool grows) {
   absl::MutexLock lock(&mutex_);
   const auto index = indexes_.find(inode);
-  if (index == indexes_.end() || has_old_master_) return nullptr;
+  if (index == indexes_.end()) return nullptr;
   Item& item = items_[index->second];
   if (!item.is_planned) APPENDFS_RETURN_IF_ERROR(PlanFrom(index->second));
   while (item.scanned && item.unscanned > 0) {
@@ -77,11 +77,9 @@ absl::Status FilePlanner::PlanFrom(size_t first) {
     request.add_files(items_[i].input.inode.value());
   const int asked = request.files_size();
   APPENDFS_ASSIGN_OR_RETURN(auto response, cluster_.PlanSearch(std::move(request)));
-  has_old_master_ = !response;
-  if (!response) return absl::OkStatus();
   std::vector<v1::Entry> entries;
-  for (int i = 0; i < std::min(asked, response->files_size()); ++i)
-    entries.push_back(EntryOfPlan(response->files(i)));
+  for (int i = 0; i < std::min(asked, response.files_size()); ++i)
+    entries.push_back(EntryOfPlan(response.files(i)));
   std::vector<CompletedEntry> completed = CompleteEntries(cluster_, entries);
   for (size_t i = 0; i < completed.size(); ++i) {
     auto& [status, newer_plan] = completed[i];
@@ -89,7 +87,7 @@ absl::Status FilePlanner::PlanFrom(size_t first) {
     if (!status.ok() || status->inode != items_[first + i].input.inode) continue;
     // A size is valid only for the chunks that it was found with. In an older plan it could reach
     // past a seal, into bytes that a lagging replica has and the file does not.
-    AddPlan(first + i, newer_plan ? *newer_plan : *response->mutable_files(static_cast<int>(i)),
+    AddPlan(first + i, newer_plan ? *newer_plan : *response.mutable_files(static_cast<int>(i)),
             *status);
   }
   return InterruptionStatus();

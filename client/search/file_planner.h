@@ -73,7 +73,6 @@ class FilePlanner {
   absl::flat_hash_map<InodeId, size_t> indexes_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, std::set<ChunkKey>> queues_ ABSL_GUARDED_BY(mutex_);  // by chunkserver
   std::set<std::string> failed_servers_ ABSL_GUARDED_BY(mutex_);
-  bool has_old_master_ ABSL_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace appendfs

@@ -9,7 +9,7 @@
 namespace appendfs {
 
 // Matches the lines that both `first` and `second` match. The client checks the lines of a
-// chunkserver again, because one of release 0.5.0 applies only the first filter.
+// chunkserver again, because either matcher may have an inexact filter, or none.
 class RequiringMatcher final : public LineMatcher {
  public:
   RequiringMatcher(std::shared_ptr<const LineMatcher> first,

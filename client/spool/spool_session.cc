@@ -76,9 +76,8 @@ absl::StatusOr<bool> SpoolSession::CheckOwn(const v1::SpoolFill& fill, Duration 
   if (!owned_) {
     absl::Status acquired = Acquire(/*previous_has_ended=*/false, deadline);
     if (!before && !acquired.ok()) return acquired;
-    // This happens during a rolling upgrade of the masters. Running without the spool would put new
-    // records ahead of the spooled ones, and a conflict with another writer is detected batch by
-    // batch.
+    // Running without the spool would put new records ahead of the spooled ones, and a conflict
+    // with another writer is detected batch by batch.
     LOG_IF(WARNING, !acquired.ok())
         << "the spool continues as client=" << before
         << " until it gets a session of its own: " << acquired.message();
@@ -117,7 +116,6 @@ void SpoolSession::NoteAnswer(const absl::Status& status) {
 }
 
 void SpoolSession::OnSessionTimeout(uint32_t timeout_ms) {
-  if (timeout_ms == 0) return;  // from an older master
   report_interval_ =
       std::min<Duration>(kMaxReportInterval, std::chrono::milliseconds(timeout_ms) / 3);
 }
@@ -146,11 +144,6 @@ absl::Status SpoolSession::Acquire(bool previous_has_ended, Duration deadline) {
   const v1::OpenSessionResponse& response = *answer;
   const ClientId client(response.client_id());
   OnSessionTimeout(response.session_timeout_ms());
-  if (response.version().current() < kProtocolWithSpools) {
-    CloseAtMaster(client, /*delivered=*/false);
-    return MakeError(v1::VERSION_MISMATCH,
-                     "the masters run a release without spool support: upgrade them first");
-  }
   if (absl::Status same = CheckSameRoot(response, root_); !same.ok()) {
     if (client != previous) CloseAtMaster(client, /*delivered=*/false);
     report_failed_ = true;
@@ -276,7 +269,6 @@ absl::StatusOr<Sequence> SpoolSession::ClaimPath(uint64_t path_id, Sequence thro
   request.set_client_id(client.value());
   request.mutable_path_claim()->set_path_id(path_id);
   request.mutable_path_claim()->set_through_batch(through.value());
-  // A master of the previous release ignores the claim, which reads as nothing taken.
   APPENDFS_ASSIGN_OR_RETURN(const v1::KeepAliveResponse response, master_.Call(request, deadline));
   return Sequence(response.path_claim().taken_through());
 }

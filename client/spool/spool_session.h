@@ -47,7 +47,7 @@ class SpoolSession final : public BatchSenders {
 
   // Acquires a session if this process owns none, keeps it alive, and reports on the earlier ones.
   // `held` is the range of sequences in the journal. Returns true if a session had been ended, so
-  // that batches may now be appended twice. Returns VERSION_MISMATCH if the masters are too old.
+  // that batches may now be appended twice.
   absl::StatusOr<bool> Check(const v1::SpoolFill& fill, Duration deadline, SequenceRange held = {});
   // Replaces the first Check in a process that continues the work of the previous owner under the
   // same regular session. Sends no request.

@@ -3,6 +3,7 @@
 #include <cstdint>
 
 #include "client/rpc/master_client.h"
+#include "common/protocol.h"
 
 namespace appendfs {
 
@@ -30,12 +31,16 @@ class FakeMasterClient : public MasterClient {
  private:
   v1::OpenSessionResponse Respond(const v1::OpenSessionRequest&) {
     v1::OpenSessionResponse response;
-    response.mutable_version()->set_lowest(1);
-    response.mutable_version()->set_current(1);
+    *response.mutable_version() = OurProtocol();
     response.set_client_id(next_session_++);
     response.set_session_timeout_ms(600000);
     response.set_root(root);
     response.set_rights(rights);
+    return response;
+  }
+  v1::KeepAliveResponse Respond(const v1::KeepAliveRequest& request) {
+    v1::KeepAliveResponse response;
+    if (request.has_spool()) response.set_session_timeout_ms(600000);
     return response;
   }
   template <class Request>

@@ -113,11 +113,10 @@ class RepeatingCluster final : public ReadingClient, public LogQueries, public S
  public:
   RepeatingCluster() : ReadingClient(static_cast<Client&>(*this)) {}
 
-  absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
-      v1::PlanSearchRequest request) override {
+  absl::StatusOr<v1::PlanSearchResponse> PlanSearch(v1::PlanSearchRequest request) override {
     // The real client refuses a plan without an item.
     if (request.files().empty() ? plan.directories().empty() : plan.files().empty()) return Fail();
-    return std::optional(plan);
+    return plan;
   }
   std::vector<absl::StatusOr<FileStatus>> AddLengths(
       const std::vector<v1::Entry>& entries) override {

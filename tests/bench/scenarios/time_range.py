@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 from cluster import APPENDFS, Cluster, environment
-from harness.wall_clock import WallClock
+from harness.wall_clock import WallClock, wait_for_cluster_time
 from tools import run
 
 ROUNDS = 9
@@ -36,25 +36,28 @@ def main() -> None:
     parser.add_argument("--gib", type=float, default=10, help="size of the log; needs 3 times that")
     parser.add_argument("--hours", type=float, default=24, help="time that the log covers")
     options = parser.parse_args()
-    steps = int(options.hours * 360)  # the clock advances ten seconds per write
+    steps = int(options.hours * 360)  # each write stands for ten seconds
     record = LINE * int(options.gib * 2**30 / steps / len(LINE) + 1)
     with contextlib.ExitStack() as stack:
         clock = WallClock(Path(stack.enter_context(tempfile.TemporaryDirectory())))
         first = int(time.time()) - steps * 10
         clock.put(first - int(time.time()))
-        # Servers of wire version 11 store their own clocks, so they follow these steps at once.
-        settings = {**clock.settings, "APPENDFS_PROTOCOL": "11-11"}
-        cluster = Cluster(mounts=1, closed=False, settings=settings)
+        cluster = Cluster(mounts=1, closed=False, settings=clock.settings)
         stack.callback(cluster.close)
         cluster.cli("compress", "/", "off")
+        minute_step = steps // 3
         with (cluster.m / "log").open("ab", buffering=0) as log:
             for step in range(steps):
-                clock.put(first + step * 10 - int(time.time()))
+                # The servers need several heartbeats to adopt a step, so the clock follows the
+                # writes only once an hour, and during the minute that is read.
+                if step % 360 == 0 or minute_step <= step <= minute_step + 6:
+                    clock.put(first + step * 10 - int(time.time()))
+                    wait_for_cluster_time(cluster)
                 log.write(record)
                 os.fsync(log.fileno())
         os.sync()
         env = environment(APPENDFS_MASTER=cluster.master)
-        since = first + steps * 10 // 3
+        since = first + minute_step * 10
         minute = ["--since", f"@{since}", "--until", f"@{since + 60}"]
         cat = [str(APPENDFS), "cat", *minute, "/log"]
         before = loopback_bytes()

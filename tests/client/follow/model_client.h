@@ -31,7 +31,7 @@ class ModelClient final : public cli::FakeClient, public LogQueries, public Sear
   // Decides whether a change is reported late, unless the watcher has caught up.
   std::function<bool()> delays_change = [] { return false; };
   std::multiset<uint64_t> open_inodes;
-  bool has_plans = true;    // false for a master of release 0.5.0
+  bool has_plans = true;    // if false, each item of a plan is empty, as for a huge directory
   bool has_lengths = true;  // if false, listings and plans time out for the lengths of open chunks
 
   absl::StatusOr<FileStatus> Lookup(InodeId parent, std::string_view name) override {
@@ -79,11 +79,14 @@ class ModelClient final : public cli::FakeClient, public LogQueries, public Sear
     APPENDFS_RETURN_IF_ERROR(before_request());
     return appendfs::ListLostNames(ns_.tables(), request);
   }
-  absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
-      v1::PlanSearchRequest request) override {
+  absl::StatusOr<v1::PlanSearchResponse> PlanSearch(v1::PlanSearchRequest request) override {
     APPENDFS_RETURN_IF_ERROR(before_request());
-    if (!has_plans || (!has_lengths && request.files_size() > 0)) return std::nullopt;
-    return std::optional(appendfs::PlanSearch(ns_.tables(), request));
+    if (has_plans && (has_lengths || request.files().empty()))
+      return appendfs::PlanSearch(ns_.tables(), request);
+    v1::PlanSearchResponse empty;
+    for (int i = 0; i < request.directories_size(); ++i) empty.add_directories();
+    for (int i = 0; i < request.files_size(); ++i) empty.add_files();
+    return empty;
   }
   std::vector<absl::StatusOr<FileStatus>> AddLengths(
       const std::vector<v1::Entry>& entries) override {

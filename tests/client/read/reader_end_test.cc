@@ -116,7 +116,7 @@ TEST_F(ReaderTest, BytesDiscarded_FileAtRestIsReadToItsNewEndImmediately) {
 // Delays its first response until the reader has received the second.
 class OvertakenPlans final : public PlanSource {
  public:
-  absl::StatusOr<v1::FilePlan> GetPlan(InodeId, const v1::ChunkPage&, uint32_t, Duration) override {
+  absl::StatusOr<v1::FilePlan> GetPlan(InodeId, const v1::ChunkPage&, Duration) override {
     if (calls_.fetch_add(1) > 0) return now;
     asked.Notify();
     for (int i = 0; i < 10'000'000 && !has_second(); ++i) std::this_thread::yield();

@@ -101,17 +101,12 @@ class FakeChunks final : public ChunkClient {
 
 class FakePlans final : public PlanSource {
  public:
-  absl::StatusOr<v1::FilePlan> GetPlan(InodeId, const v1::ChunkPage& page, uint32_t from_index,
-                                       Duration) override {
+  absl::StatusOr<v1::FilePlan> GetPlan(InodeId, const v1::ChunkPage& page, Duration) override {
     ++asked;
     if (on_ask) on_ask();
     if (!error.ok()) return error;
     v1::FilePlan part;
     for (const v1::Chunk& chunk : plan.chunks()) {
-      if (!knows_pages) {
-        if (chunk.index() >= from_index) *part.add_chunks() = chunk;
-        continue;
-      }
       if (chunk.base_offset() <= page.offset()) part.clear_chunks();
       if (part.chunks_size() < std::min<int>(page.limit(), max_page))
         *part.add_chunks() = chunk;
@@ -127,7 +122,6 @@ class FakePlans final : public PlanSource {
   }
   v1::FilePlan plan;
   absl::Status error;
-  bool knows_pages = true;  // false for a master of an older release
   int max_page = 1024;
   int asked = 0;
   std::function<void()> on_ask;

@@ -66,14 +66,7 @@ TEST_F(ReaderPagesTest, PageIsUnavailable_ReadFailsInsteadOfEndingEarly) {
   EXPECT_TRUE(HasReason(last_, v1::UNREACHABLE)) << last_;
 }
 
-TEST_F(ReaderPagesTest, OlderMaster_SendsTheWholeListOnce) {
-  plans_.knows_pages = false;
-  EXPECT_EQ(Read(0, all_.size()), all_);
-  EXPECT_EQ(plans_.asked, 1);
-}
-
-TEST_F(ReaderPagesTest, OlderMasterDropsTheOnlyKnownChunk_SizeIsThatOfTheRest) {
-  plans_.knows_pages = false;
+TEST_F(ReaderPagesTest, MasterDropsTheOnlyKnownChunk_SizeIsThatOfTheRest) {
   plans_.plan.mutable_chunks()->RemoveLast();
   EXPECT_EQ(reader_->Size(clock_.Monotonic() + std::chrono::seconds(20)).value(), 400u);
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/link/server_stream.h"
+#include "common/protocol.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -183,8 +184,7 @@ v1::MasterAnswer FakeMasters::Answer(Node& node, const v1::MasterCall& call) {
   const bool leads = node.leads_as == incarnation_ && leader_ != kNoLeader;
   if (call.has_open_session()) {
     v1::OpenSessionResponse& opened = *answer.mutable_open_session();
-    opened.mutable_version()->set_lowest(1);
-    opened.mutable_version()->set_current(4);
+    *opened.mutable_version() = OurProtocol();
     opened.set_client_id(++last_client_);
     opened.set_cluster_uuid("ours");
     opened.set_incarnation(node.leads_as);

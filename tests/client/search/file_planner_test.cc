@@ -18,8 +18,7 @@ namespace {
 // Each file has one chunk of `text`, on the servers "0", "1" and "2".
 class ScannedCluster final : public SearchQueries {
  public:
-  absl::StatusOr<std::optional<v1::PlanSearchResponse>> PlanSearch(
-      v1::PlanSearchRequest request) override {
+  absl::StatusOr<v1::PlanSearchResponse> PlanSearch(v1::PlanSearchRequest request) override {
     ++plans;
     APPENDFS_RETURN_IF_ERROR(master);
     v1::PlanSearchResponse response;
@@ -38,7 +37,7 @@ class ScannedCluster final : public SearchQueries {
       }
       change_plan(file);
     }
-    return std::optional(response);
+    return response;
   }
   std::vector<absl::StatusOr<FileStatus>> AddLengths(
       const std::vector<v1::Entry>& entries) override {
@@ -183,7 +182,7 @@ TEST_F(FilePlannerTest, NoReplicaAnswers_LeavesTheFileToTheCaller) {
   EXPECT_EQ(Take(1).value(), nullptr);
 }
 
-TEST_F(FilePlannerTest, MasterTimesOut_IsAnErrorAndNotAnOlderMaster) {
+TEST_F(FilePlannerTest, MasterTimesOut_IsAnError) {
   cluster_.master = MakeError(v1::TIMED_OUT, "no answer");
   Plan(5);
   EXPECT_TRUE(HasReason(Take(1).status(), v1::TIMED_OUT));

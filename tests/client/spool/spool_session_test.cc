@@ -24,7 +24,6 @@ class FakeSpoolMaster final : public FakeMasterClient {
                                        Duration deadline) override {
     if (!opens) return MakeError(v1::VERSION_MISMATCH, "upgrade all masters first");
     auto response = FakeMasterClient::Call(request, deadline);
-    *response->mutable_version() = OurProtocol();
     const auto known = owners.find(request.resume_client_id());
     if (known != owners.end() && known->second == request.previous_owner())
       response->set_client_id(known->first);
@@ -38,6 +37,7 @@ class FakeSpoolMaster final : public FakeMasterClient {
     else if (!owners.contains(request.client_id()))
       return MakeError(v1::SESSION_EXPIRED, "ended");
     response.mutable_spool_state()->set_copied_through(copied_through);
+    response.set_session_timeout_ms(600'000);
     return response;
   }
   Result<v1::CloseSessionResponse> Call(const v1::CloseSessionRequest& request, Duration) override {
@@ -149,11 +149,11 @@ TEST_F(SpoolSessionTest, Copy_UsesTheOldSessionOnlyForInheritedBatches_AcrossRes
   EXPECT_EQ(session_->SenderOf(second_batch), second);
   EXPECT_EQ(session_->SenderOf(identity_->first_sequence()), session_->id());
   EXPECT_TRUE(IsDelivered(old_batch_));
-  EXPECT_TRUE(File().starts_with("appendfs spool 2")) << "older releases must refuse it";
+  EXPECT_NE(File().find("\nearlier "), std::string::npos);
 
   held_ = SequenceRange::Empty();
   Check();
-  EXPECT_TRUE(File().starts_with("appendfs spool 1"));
+  EXPECT_EQ(File().find("\nearlier "), std::string::npos);
   session_->Close(/*journal_used=*/true);
   EXPECT_TRUE(master_.owners.contains(first_.value())) << "the original may be running";
 }

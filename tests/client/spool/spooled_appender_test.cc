@@ -24,7 +24,6 @@ class FakeTaillessMaster final : public FakeMasterClient {
   Result<v1::OpenSessionResponse> Call(const v1::OpenSessionRequest& request,
                                        Duration deadline) override {
     auto response = FakeMasterClient::Call(request, deadline);
-    *response->mutable_version() = OurProtocol();
     newest_ = response->client_id();
     return response;
   }

@@ -41,7 +41,7 @@ def lose_chunk(cluster: Cluster, path: str, index: int) -> None:
 def test_text_after_compressed_bytes_does_not_hide_them(here: Here, has_plan: bool) -> None:
     text = random_lines(10)
     append_synced(here.m / "app.log.gz", gzip.compress(text) + b"a late line\n" * 100)
-    variables = environment(APPENDFS_MASTER=here.cluster.master, APPENDFS_PROTOCOL="1-13")
+    variables = environment(APPENDFS_MASTER=here.cluster.master, APPENDFS_WITHOUT_PLANS="1")
     for form in FORMS:
         done = run(APPENDFS if has_plan else EMULATING_APPENDFS, "grep", *form, "needle",
                    f"{here.name}/app.log.gz", env=variables, check=False, timeout=PATIENCE)

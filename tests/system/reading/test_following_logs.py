@@ -9,11 +9,10 @@ import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from cluster import APPENDFS, EMULATING_APPENDFS, PATIENCE, Cluster, environment
+from cluster import APPENDFS, PATIENCE, Cluster, environment
 from harness.here import Here
 from harness.master_data import lose_the_disk, master
 from harness.processes import paused
@@ -493,7 +492,7 @@ def test_guest_is_told_of_a_directory_that_has_left(
 def test_readers_from_before_the_lost_names_get_one_warning(
     make_cluster: Callable[..., Cluster], tmp_path: Path
 ) -> None:
-    """A restore voids them, as do a leader of release 0.3.0 and 100,000 removals."""
+    """A restore voids them, as do 100,000 removals."""
     own = make_cluster(chunkservers=1, mounts=0, closed=False)
     own.cli("append", "/a.log", input="")
     resume = ("tail", "--cursor", tmp_path / "cursor", "/*.log")
@@ -597,21 +596,6 @@ def test_start_at_the_end_opens_no_rotated_file(logs: Logs) -> None:
     before = master_requests(logs.here)
     assert logs.cli("tail", "-qn0", "--cursor", logs.cursor, logs.path("*.log*")).stdout == ""
     assert master_requests(logs.here) - before < 60
-
-
-@pytest.mark.slow
-def test_client_finds_the_same_without_the_masters_help(logs: Logs) -> None:
-    def as_previous_release(*arguments: Any, **options: Any) -> Any:
-        variables = environment(APPENDFS_MASTER=logs.here.cluster.master, APPENDFS_PROTOCOL="1-12")
-        return run(EMULATING_APPENDFS, *arguments, env=variables, **options)
-
-    logs.cli = as_previous_release
-    logs.write("app.log", "1\n", "2\n")
-    assert logs.resume("*.log") == ("1\n2\n", [], False)
-    assert " t,," not in logs.cursor.read_text()
-    logs.write("app.log", "3\n", "4\n", "5\n", "6\n")
-    logs.rotated()[2].unlink()
-    assert logs.resume("*.log") == ("3\n5\n6\n", [(6, 8)], True)
 
 
 def crc32c(data: bytes) -> int:

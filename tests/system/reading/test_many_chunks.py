@@ -5,8 +5,8 @@ from collections.abc import Callable
 
 import pytest
 
-from cluster import EMULATING_APPENDFS, Cluster, environment
-from tools import run, wait_until
+from cluster import Cluster
+from tools import wait_until
 
 CHUNK_BYTES = 64 << 10
 # More than an open, a read and a search get at once. A larger number, such as 1100, also exceeds
@@ -42,8 +42,7 @@ def test_a_file_of_many_pages_is_complete_for_every_reader(
     assert os.getxattr(cluster.m / "log", "appendfs.chunks").endswith(b" bytes=16\n")
     assert cluster.cli("grep", "-c", "^line ", "/log").stdout == f"{CHUNKS + 1}\n"
     assert cluster.cli("cat", "--since", "1h", "/log").stdout == content.decode()
-    older = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="1-9")
-    assert run(EMULATING_APPENDFS, "cat", "/log", env=older).stdout == content.decode()
+    assert cluster.cli("cat", "/log").stdout == content.decode()
 
 
 def test_a_slow_log_is_parked_once_and_adds_nothing_to_the_logs(

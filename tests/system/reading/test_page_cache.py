@@ -12,7 +12,6 @@ import pytest
 from cluster import Cluster
 from harness.guests import guest
 from harness.here import Here
-from harness.versions import restart_as
 from tools import fails_with, wait_until
 
 CONTENT = b"".join(b"line %d\n" % number for number in range(300_000))  # four chunks
@@ -143,14 +142,3 @@ def test_an_open_file_is_read_to_its_end_while_the_master_is_down(here: Here) ->
                 here.cluster.restart("master")
     assert data == CONTENT
     assert mapped(here.m / "log") == CONTENT
-
-
-def test_an_older_master_reports_no_file_as_final(here: Here) -> None:
-    path = make_sealed(here)
-    restart_as(here.cluster, "master", "1-8")
-    try:
-        assert path.read_bytes() == CONTENT
-        with fails_with(errno.ENODEV):
-            mapped(path)
-    finally:
-        here.cluster.restart("master")

@@ -213,19 +213,9 @@ def test_every_replica_has_the_times_after_repair(
         assert [(one - hours.start(0)) // HOUR for one in times] == [1, 1, 2, 2, 3, 3, 3]
 
 
-def test_servers_without_time_indexes_miss_nothing_and_are_named(
-    make_cluster: Callable[..., Cluster]
-) -> None:
-    cluster = make_cluster(mounts=1, settings={"APPENDFS_PROTOCOL": "1-8"})
-    append_synced(cluster.m / "log", "a line\n")
-    for command in (["cat"], ["tail"], ["grep", "line"], ["cat", "--merge"]):
-        done = cluster.cli(*command, "--since", "1h", "/log")
-        assert done.stdout.endswith("a line\n") and "without a time index" in done.stderr
-
-
-@pytest.mark.slow
-def test_one_intact_sidecar_gives_exact_times(make_cluster: Callable[..., Cluster]) -> None:
-    cluster = make_cluster(mounts=1)
+def write_with_sidecars(cluster: Cluster) -> tuple[str, int, list[Path]]:
+    """Returns a rotated file whose time index is only on disk, the second of its last line, and the
+    sidecars of its chunk."""
     cluster.cli("compress", "/", "off")
     for number in range(18):  # a sealed replica keeps up to 16 spans in memory
         since = next_second()
@@ -235,6 +225,26 @@ def test_one_intact_sidecar_gives_exact_times(make_cluster: Callable[..., Cluste
     *_, chunk = cluster.admin_file(path)["chunks"]
     sidecars = list(cluster.dir.rglob(f"{chunk['handle']:016x}.meta"))
     assert len(sidecars) == 3
+    return path, since, sidecars
+
+
+@pytest.mark.slow
+def test_bytes_without_a_time_index_are_printed_with_a_warning(
+    make_cluster: Callable[..., Cluster]
+) -> None:
+    cluster = make_cluster(mounts=1)
+    path, since, sidecars = write_with_sidecars(cluster)
+    for sidecar in sidecars:
+        sidecar.write_bytes(b"damaged")
+    for command in (["cat"], ["tail"], ["grep", "17"], ["cat", "--merge"]):
+        done = cluster.cli(*command, "--since", f"@{since}", path)
+        assert done.stdout.endswith("17\n") and "without a time index" in done.stderr
+
+
+@pytest.mark.slow
+def test_one_intact_sidecar_gives_exact_times(make_cluster: Callable[..., Cluster]) -> None:
+    cluster = make_cluster(mounts=1)
+    path, since, sidecars = write_with_sidecars(cluster)
     for sidecar in sidecars[1:]:
         sidecar.write_bytes(b"damaged")
     # Each client picks its own first replica, and skips one that responds too slowly.

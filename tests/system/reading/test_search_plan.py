@@ -34,12 +34,27 @@ def fixture_tree() -> Iterator[RandomTree]:
 
 
 def ask(cluster: Cluster, command: list[str], name: str = "operator", plans: bool = True) -> Answer:
-    """A client with the wire of release 0.5.0 gets no plan, and opens each file."""
-    variables = environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="1-13",
+    """Without `plans`, the master's plans are empty, so the client opens each file."""
+    variables = environment(APPENDFS_MASTER=cluster.master, APPENDFS_WITHOUT_PLANS="1",
                             **cluster.identity(name))
     done = run(APPENDFS if plans else EMULATING_APPENDFS, *command, env=variables, check=False,
                timeout=PATIENCE)
     return done.returncode, done.stdout, done.stderr
+
+
+def test_search_without_plans_asks_for_each_file(here: Here) -> None:
+    """Otherwise the comparisons below would compare a plan with itself."""
+    for number in range(20):
+        append_synced(here.m / f"{number}.log", "a line\n")
+    calls = {}
+    for plans in True, False:
+        before = master_calls(here.cluster)
+        variables = environment(APPENDFS_MASTER=here.cluster.master, APPENDFS_WITHOUT_PLANS="1",
+                                **here.cluster.identity())
+        run(APPENDFS if plans else EMULATING_APPENDFS, "grep", "-r", "line", here.name,
+            env=variables)
+        calls[plans] = master_calls(here.cluster) - before
+    assert calls[False] > calls[True]
 
 
 @pytest.mark.parametrize("name, top", [("operator", "/hosts"), ("reader", "")])
