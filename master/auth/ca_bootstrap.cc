@@ -17,7 +17,9 @@ constexpr Duration kPollInterval = std::chrono::milliseconds(20);
 }  // namespace
 
 absl::StatusOr<v1::MetaOp> CaBootstrap::MakeAuthority() const {
-  APPENDFS_RETURN_IF_ERROR(CheckAllRunThisRelease(context_.masters));
+  // Once there is a CA, a master without an identity is refused the snapshot that it needs after a
+  // long absence, and it gets its identity only from the metadata.
+  APPENDFS_RETURN_IF_ERROR(CheckLocksOutNoMaster(context_.masters, "creating the cluster's CA"));
   APPENDFS_ASSIGN_OR_RETURN(const CertificateAuthority authority,
                             CertificateAuthority::Make(context_.cluster_uuid));
   v1::MetaOp op;

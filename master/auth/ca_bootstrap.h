@@ -18,8 +18,7 @@ class CaBootstrap {
       : context_(context), log_(log), work_(work) {}
 
   // Creates the CA if there is none, and runs `then` once this master has its identity. Fails with
-  // NOT_READY if a master is down, and with VERSION_MISMATCH if one runs an older release, because
-  // that master would not get an identity.
+  // NOT_READY if it has to create the CA while a master is down.
   void EnsureCa(const Requester& requester, Then then);
   // Creates the CA of a new cluster, which requires authentication from then on.
   void BeginClosed(Then then);

@@ -38,6 +38,10 @@ bool IsDone(const v1::IdentityRecord& identity, const v1::AuthorityRecord& autho
   return identity.signed_by() == authority.number() && identity.key_floor() == identity.key();
 }
 
+bool IsNewExternalCa(const std::string& external_ca, const v1::AuthorityRecord& authority) {
+  return !external_ca.empty() && std::ranges::count(authority.outside(), external_ca) == 0;
+}
+
 std::string_view DescribeStep(Step::Step step) {
   switch (step) {
     case Step::INTRODUCED: return "all clients and servers are learning to trust the new CA";
@@ -78,19 +82,12 @@ void CaRotation::Replace(const v1::ReplaceAuthorityRequest& request, const Reque
   if (!now.ok()) return std::move(done)(now);
   if (request.although() && now->step() != Step::IN_USE)
     return RevokeOffline(requester, std::move(done));
-  if (absl::Status supported = CheckAllSupportRotation(); !supported.ok())
-    return std::move(done)(supported);
+  // A planned rotation waits for a master that is down. This one distrusts its certificate at once.
+  if (request.leaked())
+    if (absl::Status safe = CheckLocksOutNoMaster(context_.masters, "distrusting the CA");
+        !safe.ok())
+      return std::move(done)(safe);
   Begin(request.leaked(), requester, std::move(done));
-}
-
-absl::Status CaRotation::CheckAllSupportRotation() const {
-  for (const ConnectedPeer& peer : context_.connected.List())
-    if (!peer.can_renew && peer.identity != 0)
-      return MakeError(
-          v1::VERSION_MISMATCH,
-          StrCat(RoleName(peer.role), " ", peer.description,
-                 " runs an older release that does not support CA rotation: upgrade it first"));
-  return CheckAllRunThisRelease(context_.masters);
 }
 
 void CaRotation::Begin(bool is_leaked, const Requester& requester, Done done) {
@@ -157,6 +154,21 @@ void CaRotation::DismissWarnings() {
 }
 
 std::vector<std::string> CaRotation::Warnings() const {
+  std::vector<std::string> warnings = LockedOutWarnings();
+  const auto authority = FindAuthority(*log_.Snapshot());
+  if (!authority.ok() || !*authority) return warnings;
+  const auto warn_if_waiting = [&](std::string_view change) {
+    if (const absl::Status safe = CheckLocksOutNoMaster(context_.masters, change); !safe.ok())
+      warnings.emplace_back(safe.message());
+  };
+  if (StepOf(**authority) != Step::IN_USE && !(*authority)->leaked())
+    warn_if_waiting("the CA rotation is waiting, because finishing it");
+  if (IsNewExternalCa(context_.credentials.external_ca(), **authority))
+    warn_if_waiting("the external CA is not in use yet, because switching to it");
+  return warnings;
+}
+
+std::vector<std::string> CaRotation::LockedOutWarnings() const {
   constexpr size_t kMaxNamedHosts = 10;
   absl::MutexLock lock(&mutex_);
   if (context_.clock.Monotonic() - locked_out_at_ > kLockedOutWarning) return {};
@@ -228,8 +240,10 @@ void CaRotation::Tick() {
 // recent previous ones stay trusted.
 void CaRotation::TrustExternalCa(const v1::AuthorityRecord& authority) {
   const std::string external_ca = context_.credentials.external_ca();
-  if (external_ca.empty() || std::ranges::count(authority.outside(), external_ca) > 0 ||
-      !CheckAllRunThisRelease(context_.masters).ok())
+  // The masters present external certificates soon after this change, and one that has missed it
+  // would refuse them.
+  if (!IsNewExternalCa(external_ca, authority) ||
+      !CheckLocksOutNoMaster(context_.masters, "the external CA").ok())
     return;
   v1::MetaOp op;
   v1::ReplaceAuthorityOp& change = *op.mutable_replace_authority();

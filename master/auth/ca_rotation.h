@@ -30,20 +30,20 @@ class CaRotation {
       : context_(context), log_(log), binder_(binder) {}
 
   // Starts a rotation or, with `although` during one, revokes the offline identities that it waits
-  // for. Fails with NOT_READY if a master is down, and with VERSION_MISMATCH if a peer runs an
-  // older release.
+  // for. With `leaked`, fails with NOT_READY if a master is down.
   void Replace(const v1::ReplaceAuthorityRequest& request, const Requester& requester, Done done);
   // Returns the current step and the identities that it waits for. May be called from any thread.
   absl::StatusOr<Answer> Describe() const;
   // Advances the rotation if the current step is complete. Call about once a second.
   void Tick();
-  // Returns a line that names the hosts which a rotation has revoked within the last day, and which
-  // have not joined again. Such a host still boots, and logs into its spool. Thread-safe.
+  // Returns a line for each change of CAs that waits for an unreachable master, and one that names
+  // the hosts which a rotation has revoked within the last day, and which have not joined again.
+  // Such a host still boots, and logs into its spool. Thread-safe.
   std::vector<std::string> Warnings() const;
   void DismissWarnings();  // thread-safe
 
  private:
-  absl::Status CheckAllSupportRotation() const;
+  std::vector<std::string> LockedOutWarnings() const;
   void RevokeOffline(const Requester& requester, Done done);
   void OnLockedOut(const v1::IdentityInfo& identity);
   void RevokeFormerMasters();

@@ -11,14 +11,12 @@ namespace appendfs {
 // A client, chunkserver or master of the cluster, as the leader sees it.
 struct ConnectedPeer {
   v1::Role role = v1::ROLE_UNSPECIFIED;
-  std::string description;      // a client's description, or a server's or master's address
-  uint64_t server_id = 0;       // set only for a chunkserver
-  uint64_t identity = 0;        // identity number; 0 on a plaintext connection
-  uint64_t key = 0;             // number of the key that the peer presented; not set for masters
-  uint64_t state_number = 0;    // version of the SecurityState that the peer has
-  uint64_t grant_key = 0;       // number of the newest grant key that a chunkserver has
-  bool supports_guests = true;  // false for a chunkserver that is too old to serve guests
-  bool can_renew = true;        // the peer's release supports key and CA rotation
+  std::string description;    // a client's description, or a server's or master's address
+  uint64_t server_id = 0;     // set only for a chunkserver
+  uint64_t identity = 0;      // identity number; 0 on a plaintext connection
+  uint64_t key = 0;           // number of the key that the peer presented; not set for masters
+  uint64_t state_number = 0;  // version of the SecurityState that the peer has
+  uint64_t grant_key = 0;     // number of the newest grant key that a chunkserver has
   // For a peer without an identity: the reason why it cannot enroll with a join token sent over its
   // connection. Empty if it can.
   std::string join_blocker;

@@ -117,24 +117,6 @@ absl::Status Exports::Check(const v1::InviteRequest& request) {
   return CheckReadAs(request.export_());
 }
 
-absl::Status Exports::CheckCluster() const {
-  if (!log_.refuses_open())
-    return MakeError(v1::NOT_SUPPORTED,
-                     "this cluster is open (no authentication), so it cannot restrict clients: run "
-                     "'appendfs admin close' before inviting guests");
-  // Only the first guest adds records that an older master may not know. Later ones must not need
-  // all masters, because each Kubernetes pod that moves off a failed node needs a new guest.
-  if (log_.guests().newest_key() == 0)
-    APPENDFS_RETURN_IF_ERROR(CheckAllRunThisRelease(context_.masters));
-  for (const ConnectedPeer& peer : context_.connected.List())
-    if (peer.role == v1::ROLE_SERVER && !peer.supports_guests)
-      return MakeError(
-          v1::VERSION_MISMATCH,
-          StrCat("chunkserver ", peer.description,
-                 " runs an older release that does not support guests: upgrade it first"));
-  return absl::OkStatus();
-}
-
 absl::StatusOr<std::vector<InodeId>> Exports::Ancestors(InodeId directory) const {
   const std::unique_ptr<KeyValueReader> tables = log_.Snapshot();
   std::vector<InodeId> ancestors;
@@ -147,11 +129,11 @@ absl::StatusOr<std::vector<InodeId>> Exports::Ancestors(InodeId directory) const
 }
 
 void Exports::Prepare(const v1::InviteRequest& request, Then then) {
-  if (absl::Status supported = CheckCluster(); !supported.ok()) return std::move(then)(supported);
-  // After a failover, an older master would let such a guest read every file.
-  if (request.export_().has_read_as())
-    if (absl::Status same = CheckAllRunThisRelease(context_.masters); !same.ok())
-      return std::move(then)(same);
+  if (!log_.refuses_open())
+    return std::move(then)(
+        MakeError(v1::NOT_SUPPORTED,
+                  "this cluster is open (no authentication), so it cannot restrict clients: run "
+                  "'appendfs admin close' before inviting guests"));
   prepared_at_ = context_.clock.Monotonic();
   may_have_unused_ = true;
   const bool existed = ResolvePath(*log_.Snapshot(), request.path()).ok();

@@ -43,7 +43,6 @@ class Exports {
   void Tick();
 
  private:
-  absl::Status CheckCluster() const;
   // Proposes the default quota if `policy` is that of a host's directory without a quota.
   void EnsureHostQuota(const v1::QuotaRecord& policy);
   // Returns the ancestors of `directory`. Any of them may have a new entry if the directory was

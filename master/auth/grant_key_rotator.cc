@@ -29,8 +29,6 @@ void GrantKeyRotator::Tick() {
   }
   if (now - since_ < context_.grant_key_period) return;
   since_ = now;
-  // An older master cannot apply the rotation, so retry after the next period.
-  if (!CheckAllRunThisRelease(context_.masters).ok()) return;
   v1::MetaOp op;
   op.mutable_change_grant_key();
   log_.Propose(std::move(op), [](const absl::StatusOr<v1::MetaResult>& changed) {

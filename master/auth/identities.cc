@@ -13,7 +13,6 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/synchronization/notification.h"
-#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/auth/host_state.h"
 #include "master/auth/identity_context.h"
@@ -247,11 +246,6 @@ void Identities::InviteGuest(const v1::InviteRequest& request, const Requester& 
   // unchanged.
   const absl::Status free = log_.index().CheckNameIsFree(request.name());
   if (!free.ok()) return std::move(done)(free);
-  if (request.retire_after_ms() != 0)
-    if (absl::Status all =
-            CheckAllSupport(context_.masters, kProtocolWithHostRules, "--retire-after");
-        !all.ok())
-      return std::move(done)(all);
   exports_.Prepare(request, [this, request, requester,
                              done = std::move(done)](absl::StatusOr<Exports::Ready> ready) mutable {
     if (!ready.ok()) return std::move(done)(ready.status());
@@ -347,8 +341,7 @@ void Identities::RevokeNow(const v1::EndIdentityRequest& request, const Requeste
 
   v1::MetaOp op;
   op.mutable_end_identity()->set_number(*target);
-  if (CheckAllSupport(context_.masters, kProtocolWithEndedRanges, "forgotten identities").ok())
-    op.mutable_end_identity()->set_keep_revoked(kKeepRevoked);
+  op.mutable_end_identity()->set_keep_revoked(kKeepRevoked);
   log_.Propose(std::move(op), [this, by = requester.name, rejoin_hint,
                                response = std::move(response), done = std::move(done)](
                                   const absl::StatusOr<v1::MetaResult>& ended) mutable {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -12,6 +13,8 @@
 #include "common/ids.h"
 #include "common/security/audit.h"
 #include "common/security/credentials.h"
+#include "common/status.h"
+#include "common/str_cat.h"
 #include "master/auth/connected_peers.h"
 #include "master/base/events.h"
 #include "master/base/known_masters.h"
@@ -43,6 +46,20 @@ struct IdentityContext {
   std::function<void(std::vector<InodeId>, Then then)> on_names_changed =
       [](const auto&, Then then) { std::move(then)(); };
 };
+
+// Returns NOT_READY if a master is unreachable. For the few changes of trust that such a master
+// could not catch up with, because it and the others would refuse each other's connections.
+// `change` is the subject of the error message.
+inline absl::Status CheckLocksOutNoMaster(const KnownMasters& masters, std::string_view change) {
+  const v1::ListMastersResponse list = masters.List();
+  for (const v1::MasterState& master : list.masters())
+    if (!master.reachable())
+      return MakeError(v1::NOT_READY,
+                       StrCat(change, " could lock out master ", master.member().address(),
+                              ", which is unreachable: start it, or remove it with 'appendfs admin "
+                              "masters remove'"));
+  return absl::OkStatus();
+}
 
 // The operator that requests a change. Recorded in events and in the metadata.
 struct Requester {

@@ -25,8 +25,8 @@ using std::chrono::hours;
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-// A new leader starts no periodic rotation for this long, so that operators can still downgrade to
-// an older release without losing anything.
+// A new leader starts no periodic rotation for this long, so that the keys stay as they are while
+// an operator may still undo an upgrade or a restore.
 constexpr Duration kNotBefore = hours(24);
 // Bounds of the time for which the old key stays valid. Processes that share an identity file check
 // it every few seconds.
@@ -74,8 +74,7 @@ bool KeyRotator::HasMissedCertificate(const CallerKey& caller,
 bool KeyRotator::IsDue(const KeyValueReader& tables, const CallerKey& caller,
                        const v1::IdentityRecord& identity,
                        const v1::AuthorityRecord& authority) const {
-  if (IsExternalIdentity(caller.number) || identity.ended() || !masters_support_rotation_)
-    return false;
+  if (IsExternalIdentity(caller.number) || identity.ended()) return false;
   if (identity.signed_by() != authority.number()) return true;
   // A CA rotation waits for every identity, so a missed certificate is reissued now instead of
   // after the next key period.
@@ -127,10 +126,9 @@ void KeyRotator::RecordSessionless(const CallerKey& caller, uint64_t state_numbe
 
 void KeyRotator::Tick() {
   ReportRetiredKeys();
-  masters_support_rotation_ = CheckAllRunThisRelease(context_.masters).ok();
   const std::unique_ptr<KeyValueReader> tables = log_.Snapshot();
   const auto authority = FindAuthority(*tables);
-  if (!authority.ok() || !*authority || !masters_support_rotation_) return;
+  if (!authority.ok() || !*authority) return;
   std::vector<ConnectedPeer> peers = binder_.ListAll();
   std::vector<uint64_t> numbers;
   {
@@ -181,8 +179,14 @@ void KeyRotator::RecordProgress(const KeyValueReader& tables, const IdentityReco
   const Duration now = context_.clock.Monotonic();
   const Duration grace = std::clamp<Duration>(Period(tables) / 4, kMinGrace, kMaxGrace);
   const bool introduces = !authority.next_certificate().empty();
-  if (!introduces) introduced_since_ = {};
-  if (introduces && introduced_since_ == Duration::zero()) introduced_since_ = now;
+  // A master that is down cannot learn of its new key or of the new CA, and would be locked out if
+  // either counted as known. Its grace periods start again when it returns.
+  const std::map<uint64_t, Duration> introduced_before = std::exchange(introduced_since_, {});
+  std::erase_if(presented_, [&](const auto& one) {
+    const auto found = identities.find(one.first);
+    return found != identities.end() && found->second.role() == v1::ROLE_MASTER &&
+           std::ranges::count(peers, one.first, &ConnectedPeer::identity) == 0;
+  });
   // Include peers that have disconnected since, as operators do after each command.
   for (const auto& [number, presented] : presented_)
     if (now - presented.since >= grace) peers.push_back({.identity = number, .key = presented.key});
@@ -197,8 +201,13 @@ void KeyRotator::RecordProgress(const KeyValueReader& tables, const IdentityReco
     v1::NoteKeysOp::Note note;
     if (identity.key_floor() < identity.key() && (is_master || peer.key == identity.key()))
       presented_.try_emplace(peer.identity, PresentedKey{identity.key(), now});
-    const bool knows = is_master ? now - introduced_since_ >= kMinGrace
-                                 : peer.can_renew && peer.state_number >= authority.told_since();
+    bool knows = peer.state_number >= authority.told_since();
+    if (is_master && introduces) {
+      const auto before = introduced_before.find(peer.identity);
+      const Duration since = before == introduced_before.end() ? now : before->second;
+      introduced_since_[peer.identity] = since;
+      knows = now - since >= kMinGrace;
+    }
     if (introduces && knows && identity.knows() <= authority.number())
       note.set_knows(authority.number() + 1);
     if (const auto presented = presented_.find(peer.identity);

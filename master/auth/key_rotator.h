@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -70,7 +69,6 @@ class KeyRotator {
   IdentityLog& log_;
   const IdentityBinder& binder_;
   const Duration leader_since_;
-  std::atomic<bool> masters_support_rotation_{false};  // all masters support key rotation
 
   // This struct and the next two members are only used on the executor of `Identities`.
   struct PresentedKey {
@@ -79,7 +77,8 @@ class KeyRotator {
   };
   // By identity: a newly presented key, which retires the older keys after the grace period.
   std::map<uint64_t, PresentedKey> presented_;
-  Duration introduced_since_{};  // when this leader first saw a new CA being introduced; else zero
+  // By identity: since when a master has been reachable while a new CA is being introduced.
+  std::map<uint64_t, Duration> introduced_since_;
 
   mutable absl::Mutex mutex_;
   // The callers without a session that have called since the last tick.

@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
 #include "master/sessions/client_list.h"
@@ -13,8 +12,6 @@
 namespace appendfs {
 namespace {
 
-constexpr char kTooOld[] =
-    "its release cannot join automatically: upgrade it, or enrol it with a join token";
 // Every live client has called a new leader within this time, because clients call every few
 // seconds. The session of a dead client can last for minutes.
 constexpr Duration kReconnectWindow = std::chrono::seconds(20);
@@ -76,11 +73,6 @@ void PeerRegistry::AddMasters(std::vector<ConnectedPeer>& all) const {
 
 void PeerRegistry::AddServers(std::vector<ConnectedPeer>& all) const {
   const v1::ListServersResponse servers = context_.chunks.ListServers();
-  const std::vector<std::string> old = context_.chunks.ServersBelowProtocol(kProtocolWithAutoJoin);
-  const std::vector<std::string> before_guests =
-      context_.chunks.ServersBelowProtocol(kProtocolWithGuests);
-  const std::vector<std::string> before_keys =
-      context_.chunks.ServersBelowProtocol(kProtocolWithKeyRotation);
   absl::MutexLock lock(&mutex_);
   for (const v1::ServerInfo& server : servers.servers()) {
     if (!server.alive()) continue;
@@ -88,17 +80,12 @@ void PeerRegistry::AddServers(std::vector<ConnectedPeer>& all) const {
     peer.role = v1::ROLE_SERVER;
     peer.description = server.address();
     peer.server_id = server.server_id();
-    peer.supports_guests =
-        std::ranges::find(before_guests, server.address()) == before_guests.end();
-    peer.can_renew = std::ranges::find(before_keys, server.address()) == before_keys.end();
     if (const auto seen = servers_.find(ServerId(server.server_id())); seen != servers_.end()) {
       peer.identity = seen->second.caller.identity;
       peer.key = seen->second.caller.key;
       peer.state_number = seen->second.state_number;
       peer.grant_key = seen->second.grant_key;
     }
-    if (peer.identity == 0 && std::ranges::find(old, server.address()) != old.end())
-      peer.join_blocker = kTooOld;
   }
 }
 
@@ -135,12 +122,8 @@ void PeerRegistry::AddClients(std::vector<ConnectedPeer>& all) const {
     peer.identity = seen->second.caller.identity;
     peer.key = seen->second.caller.key;
     peer.state_number = seen->second.state_number;
-    peer.can_renew = seen->second.caller.protocol >= kProtocolWithKeyRotation;
-    if (peer.identity != 0) continue;
-    if (idle_time > kReconnectWindow)
+    if (peer.identity == 0 && idle_time > kReconnectWindow)
       peer.join_blocker = DescribeIdleClient(idle_time, context_.sessions.timeout());
-    else if (seen->second.caller.protocol < kProtocolWithAutoJoin)
-      peer.join_blocker = kTooOld;
   }
 }
 

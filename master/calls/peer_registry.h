@@ -22,7 +22,6 @@ namespace appendfs {
 // What the master knows about a caller from its connection.
 struct Caller {
   uint64_t identity = 0;           // authenticated identity number; 0 on a plaintext connection
-  uint32_t protocol = 0;           // the newest protocol version that the caller supports
   bool is_guest = false;           // a guest's requests are filtered; see call_authorizer.h
   uint64_t key = 0, key_mark = 0;  // the key that the caller presented; see `Subject`
 };

@@ -12,7 +12,6 @@
 #include "common/ids.h"
 #include "common/status.h"
 #include "master/base/events.h"
-#include "master/base/known_masters.h"
 #include "master/base/leader_lease.h"
 #include "master/base/session_table.h"
 #include "master/chunks/cluster_space.h"
@@ -58,9 +57,8 @@ struct ChunkManagerOptions {
   // An up-to-date in-memory copy of the chunk table to start from. If null, the chunks are read
   // from the tables. The tables must not change while the manager is being created.
   const ChunkMapCache* chunk_map_cache = nullptr;
-  // The leader lease and the list of masters must outlive the manager.
+  // The leader lease must outlive the manager.
   const LeaderLease* lease = &LeaderLease::Standalone();
-  const KnownMasters* masters = &KnownMasters::Standalone();
   // The leader's clock, which is given the time on which most servers agree. May be null.
   AgreedClock* agreed_clock = nullptr;
   // The generation of the masters (proto/masters.proto). `on_superseded` is called once if a
@@ -177,8 +175,6 @@ class ChunkManager {
   virtual FleetControl& fleet() = 0;
   // Returns the archive's view of the chunks, or null if this manager does not support an archive.
   virtual ChunkTiers* tiers() { return nullptr; }
-  // Returns the addresses of the live servers with a protocol version lower than the given one.
-  virtual std::vector<std::string> ServersBelowProtocol(uint32_t) const { return {}; }
 };
 
 }  // namespace appendfs

@@ -191,9 +191,7 @@ class LoggedSessions final : public Sessions {
   }
 
   void OpenSpool(v1::OpenSessionOp request, OpenDone done) override {
-    absl::Status may = options_.may_spool();
-    if (may.ok()) may = CheckSpoolLimits(request);
-    if (!may.ok()) return std::move(done)(may);
+    if (absl::Status may = CheckSpoolLimits(request); !may.ok()) return std::move(done)(may);
     request.set_spool(true);
     request.set_host(request.host().substr(0, kMaxHostNameBytes));
     DoOpen(request, std::move(done));
@@ -518,7 +516,6 @@ class LoggedSessions final : public Sessions {
   // Logs changes to a spool session for the next leader. Best effort: if the operation is lost, the
   // next leader finds out the same by itself.
   void LogSpoolChanges(ClientId client, v1::NoteSpoolOp changes) {
-    if (!options_.may_spool().ok()) return;
     v1::MetaOp op;
     changes.set_client_id(client.value());
     *op.mutable_note_spool() = std::move(changes);

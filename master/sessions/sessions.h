@@ -39,9 +39,6 @@ struct SessionOptions {
   // master cannot distinguish it from a clone of a host that is only partitioned, so the timeout is
   // long.
   Duration superseded_timeout = std::chrono::hours(30 * 24);
-  // Returns OK if all masters run this release, so that the next leader supports spool sessions.
-  // Called from any thread.
-  std::function<absl::Status()> may_spool = [] { return absl::OkStatus(); };
   ClusterEvents* events = ClusterEvents::None();
 };
 

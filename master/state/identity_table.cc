@@ -268,7 +268,7 @@ absl::Status ForgetRevokedIdentities(KeyValueTransaction& tables, size_t keep, u
   constexpr size_t kMaxPerOperation = 1000;  // bounds the size of the log entry
   APPENDFS_ASSIGN_OR_RETURN(const IdentityRecords identities, ReadIdentities(tables));
   std::vector<uint64_t> revoked;
-  // Clients of any release must keep refusing revoked servers, so those stay listed.
+  // Revoked servers are few, and stay listed by name.
   for (const auto& [number, identity] : identities)
     if (identity.ended() && !StoresClusterData(identity.role()) && !IsExternalIdentity(number))
       revoked.push_back(number);
@@ -285,14 +285,7 @@ absl::Status ForgetRevokedIdentities(KeyValueTransaction& tables, size_t keep, u
   }
   if (forgotten_below == 0) return absl::OkStatus();
   PutNumber(tables, layout::kForgottenIdentitiesKey, forgotten_below);
-  FormatForForgottenIdentities(tables);
   return absl::OkStatus();
-}
-
-void ExpandEndedRanges(v1::SecurityState& state) {
-  for (const v1::IdentityRange& range : state.ended_ranges())
-    for (uint64_t number = range.first(); number <= range.last(); ++number) state.add_ended(number);
-  state.clear_ended_ranges();
 }
 
 absl::Status RevokeIdentityOf(ServerId server, KeyValueTransaction& tables) {

@@ -84,8 +84,6 @@ inline constexpr uint32_t kKeepRevoked = 1000;  // the revoked clients that stay
 // of `spared`, of a server, of an external identity, or of an identity that still owns a session.
 // The caller must raise the state's version.
 absl::Status ForgetRevokedIdentities(KeyValueTransaction& tables, size_t keep, uint64_t spared);
-// Lists the numbers in `ended_ranges` one by one, for a chunkserver that does not know that field.
-void ExpandEndedRanges(v1::SecurityState& state);
 
 // Revokes the identity of a chunkserver that is removed permanently.
 absl::Status RevokeIdentityOf(ServerId server, KeyValueTransaction& tables);

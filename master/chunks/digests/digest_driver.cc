@@ -8,7 +8,6 @@
 #include <random>
 #include <utility>
 
-#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/chunks/repair/replica_command.h"
 #include "master/tables/layout.h"
@@ -54,9 +53,6 @@ void DigestDriver::ReadRules() {
     LOG(ERROR) << "cannot read the retention rules: " << fingerprint.status().message();
     return;
   }
-  // Hash nothing while a master runs an older release, which could not apply the logged digests.
-  if (!fingerprint->empty() && !CheckAllRunThisRelease(*cluster_.options().masters).ok())
-    fingerprint->clear();
   absl::MutexLock lock(&cluster_.mutex);
   planner_.OnRetentionChanged(*std::move(fingerprint), cluster_.Now());
 }
@@ -98,9 +94,7 @@ void DigestDriver::Read(v1::ChunkRecord record) {
   std::vector<ServerId> servers;
   for (const SealedChunk::Replica& replica : sealed->replicas()) {
     const ServerState& server = cluster_.servers.AtSlot(replica.server);
-    if (server.alive && server.protocol >= kProtocolWithSha256 &&
-        replica.health == ReplicaHealth::kGood)
-      servers.push_back(server.id);
+    if (server.alive && replica.health == ReplicaHealth::kGood) servers.push_back(server.id);
   }
   if (servers.size() < (record.sha256().empty() ? kWriteQuorum : 1))
     return planner_.OnRead(std::move(record), true, cluster_.Now());

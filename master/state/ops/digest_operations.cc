@@ -2,7 +2,6 @@
 
 #include <optional>
 
-#include "master/state/format.h"
 #include "master/state/ops/operation.h"
 #include "master/tables/records.h"
 
@@ -16,7 +15,6 @@ absl::Status ApplyNoteDigests(const v1::NoteDigestsOp& request, Operation& opera
     if (!record || record->chunk().state() != v1::SEALED || !record->sha256().empty()) continue;
     record->set_sha256(item.sha256());
     PutChunk(tables, *record);
-    FormatForDigests(tables);
   }
   return absl::OkStatus();
 }

@@ -122,7 +122,6 @@ absl::Status ApplyFoundAuthority(const v1::FoundAuthorityOp& request, Operation&
     // backup was restored.
     authority->set_state_number(operation.now_ns() / 1'000'000'000);
     PutRecord(tables, Table::kMeta, layout::kAuthorityKey, *authority);
-    FormatForAuthority(tables);
     APPENDFS_RETURN_IF_ERROR(ReleaseExports(tables));
     APPENDFS_ASSIGN_OR_RETURN(const auto next, tables.Get(Table::kMeta, layout::kNextIdentityKey));
     if (!next) PutNumber(tables, layout::kNextIdentityKey, 1);
@@ -158,7 +157,6 @@ absl::Status ApplyAddInvitation(const v1::AddInvitationOp& request, Operation& o
     APPENDFS_RETURN_IF_ERROR(FindValidIdentity(identities, invitation.inviter()).status());
   if (invitation.has_export_())
     APPENDFS_RETURN_IF_ERROR(CheckExported(tables, invitation.export_()));
-  if (invitation.export_().has_read_as()) FormatForReadAs(tables);
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t number,
                             TakeNumbers(tables, layout::kNextIdentityKey, 1));
   PutRecord(tables, Table::kMeta, InvitationKey(number), invitation);

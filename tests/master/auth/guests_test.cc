@@ -90,17 +90,13 @@ TEST_F(GuestsTest, OpenCluster_RefusesGuestsUntilItIsClosed) {
   EXPECT_FALSE(ResolvePath(*tables_, "/web").ok());
 }
 
-TEST_F(GuestsTest, PeerWithAnOlderRelease_IsNamedInTheError) {
+TEST_F(GuestsTest, MasterDown_FirstGuestIsInvited) {
   CloseCluster();
-  AddConnectedServer().supports_guests = false;
-  const absl::Status server = SendInvite(Request("/web")).status();
-  EXPECT_TRUE(HasReason(server, v1::VERSION_MISMATCH)) << server;
-  EXPECT_THAT(Text(server), HasSubstr("cs1:9410"));
-  connected_.peers.clear();
   masters_.Add(1, "m1:9400");
   masters_.Add(2, "m2:9400");
-  masters_.list.mutable_masters(1)->set_program_version("0.1");
-  EXPECT_THAT(Text(SendInvite(Request("/web")).status()), HasSubstr("m2:9400 runs AppendFS 0.1"));
+  masters_.list.mutable_masters(1)->set_reachable(false);
+  const absl::Status invited = SendInvite(Request("/web")).status();
+  EXPECT_TRUE(invited.ok()) << invited;
 }
 
 TEST_F(GuestsTest, InvalidInvitations_ExplainTheProblem) {

@@ -108,7 +108,6 @@ class FakeMasters final : public KnownMasters {
     master.mutable_member()->set_member_id(member);
     master.mutable_member()->set_address(address);
     master.set_reachable(true);
-    master.set_program_version(ProgramVersion());
   }
   v1::ListMastersResponse list;
 };

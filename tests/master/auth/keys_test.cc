@@ -290,6 +290,69 @@ TEST_F(KeysTest, LeakedAuthority_OnlyConnectedPeersWithARecordedKey_GetACertific
   EXPECT_FALSE(credentials_.CheckEstablished(away->subject()).ok());
 }
 
+class KeysWithTwoMastersTest : public KeysTest {
+ protected:
+  KeysWithTwoMastersTest() {
+    addresses_.push_back("m2:9400");
+    masters_.Add(1, "m1:9400");
+    masters_.Add(2, "m2:9400");
+    masters_.list.set_self(1);
+    connected_.peers.push_back(Follower());
+    Pass(seconds(3));
+  }
+  ConnectedPeer Follower() const {
+    return {.role = v1::ROLE_MASTER, .description = "m2:9400", .identity = follower_};
+  }
+  void SetFollowerReachable(bool is_reachable) {
+    masters_.list.mutable_masters(1)->set_reachable(is_reachable);
+    if (is_reachable)
+      connected_.peers.push_back(Follower());
+    else
+      connected_.peers.pop_back();
+  }
+  v1::IdentityRecord FollowerRecord() { return *FindIdentity(*tables_, follower_).value(); }
+
+  const std::unique_ptr<Program> web_ = Begin(v1::ROLE_MOUNT, "web7");
+  const uint64_t follower_ = JoinAs(v1::ROLE_MASTER, "m2");
+};
+
+TEST_F(KeysWithTwoMastersTest, MasterDown_OtherKeysRotate) {
+  SetFollowerReachable(false);
+  Pass(kMonth);
+  CallFor(seconds(20), {web_.get()});
+  EXPECT_EQ(web_->subject().key, 1u);
+  EXPECT_EQ(FollowerRecord().key(), 0u);
+}
+
+TEST_F(KeysWithTwoMastersTest, MasterFailsDuringItsKeyRotation_OldKeyStaysValid) {
+  v1::MetaOp op;
+  op.mutable_renew_key()->set_number(follower_);
+  log_.Propose(std::move(op), [](const auto&) {});
+  Pass(seconds(3));
+  ASSERT_EQ(FollowerRecord().key(), 1u);
+  SetFollowerReachable(false);
+  CallFor(seconds(120), {});
+  SetFollowerReachable(true);
+  Pass(seconds(3));
+  EXPECT_EQ(FollowerRecord().key_floor(), 0u);
+  CallFor(seconds(60), {});
+  EXPECT_EQ(FollowerRecord().key_floor(), 1u);
+}
+
+TEST_F(KeysWithTwoMastersTest, MasterDown_CaRotationWaitsForItWithAWarning) {
+  SetFollowerReachable(false);
+  EXPECT_THAT(Text(Replace(/*leaked=*/true).status()), HasSubstr("lock out master m2:9400"));
+  ASSERT_TRUE(Replace().ok());
+  CallFor(seconds(120), {web_.get()});
+  EXPECT_THAT(identities_->Warnings(), Contains(HasSubstr("lock out master m2:9400")));
+  SetFollowerReachable(true);
+  Pass(seconds(5));
+  EXPECT_EQ(identities_->GetAuthority()->step(), Step::INTRODUCED) << "it is still catching up";
+  CallFor(seconds(120), {web_.get()});
+  EXPECT_EQ(identities_->GetAuthority()->step(), Step::IN_USE);
+  EXPECT_THAT(identities_->Warnings(), SizeIs(0));
+}
+
 TEST_F(KeysTest, ExternalIdentity_IsListed_AndItsExpiryIsMonitored) {
   Invite(v1::ROLE_MOUNT);
   Subject cs{ReadTablesId(*tables_)->cluster_uuid, v1::ROLE_SERVER, "cs9"};

@@ -1,4 +1,4 @@
-// Tests the identities of masters, and how the CA affects the format version of the metadata.
+// Tests the identities of masters, and how the CA is stored in the metadata.
 #include "master/auth/local_identity.h"
 
 #include <gmock/gmock.h>
@@ -217,7 +217,6 @@ TEST_F(LocalIdentityTest, RenewedExternalIdentity_IsUsedFromTheStart) {
 
 class AuthorityFormatTest : public IdentitiesFixture {
  protected:
-  uint64_t Format() { return GetNumber(*tables_, layout::kFormatVersionKey).value(); }
   void Change(absl::Status (*change)(KeyValueTransaction&)) {
     Overlay changes(tables_.get());
     ASSERT_TRUE(change(changes).ok());
@@ -225,35 +224,16 @@ class AuthorityFormatTest : public IdentitiesFixture {
   }
 };
 
-TEST_F(AuthorityFormatTest, WithoutAnAuthority_KeepsTheBaseFormats) {
-  EXPECT_EQ(Format(), 1u);
-  Change(FormatForReplicated);
-  EXPECT_EQ(Format(), 2u);
-  Change(FormatForStandalone);
-  EXPECT_EQ(Format(), 1u);
-}
-
-TEST_F(AuthorityFormatTest, WithAnAuthority_IsRefusedByOlderPrograms) {
+TEST_F(AuthorityFormatTest, Authority_OutlastsChangesOfReplication_UntilItIsRemoved) {
   Invite(v1::ROLE_SERVER);
-  EXPECT_EQ(Format(), 3u);
   Change(FormatForReplicated);
-  EXPECT_EQ(Format(), 3u);
   EXPECT_EQ(GetLogPosition(*tables_).value(), kInitialLogPosition);
   Change(FormatForStandalone);
-  EXPECT_EQ(Format(), 3u);
   EXPECT_EQ(GetLogPosition(*tables_).value(), LogPosition());
   EXPECT_TRUE(ReadTablesId(*tables_).ok());
+  EXPECT_NE(ReadSecurityState(*tables_)->number(), 0u);
   Change(RemoveAuthority);
-  EXPECT_EQ(Format(), 1u);
   EXPECT_EQ(ReadSecurityState(*tables_)->number(), 0u);
-}
-
-TEST_F(AuthorityFormatTest, CreatedWhileReplicated_IsKeptWhenStandalone) {
-  Change(FormatForReplicated);
-  Invite(v1::ROLE_SERVER);
-  EXPECT_EQ(Format(), 3u);
-  Change(FormatForStandalone);
-  EXPECT_EQ(Format(), 3u);
 }
 
 TEST_F(AuthorityFormatTest, DamagedLogPosition_IsAnError) {

@@ -61,25 +61,21 @@ TEST_F(ClosingTest, ConnectedPeers_JoinOneByOne_ThenTheClusterCloses) {
 }
 
 TEST_F(ClosingTest, Forced_LocksOutPeersWithoutAnIdentity) {
-  connected_.peers = {{.role = v1::ROLE_MOUNT, .description = "old", .join_blocker = "too old"}};
+  connected_.peers = {{.role = v1::ROLE_MOUNT, .description = "old", .join_blocker = "no contact"}};
   EXPECT_FALSE(Close(true)->closed());
   const v1::CloseClusterResponse closed = Close(true, /*although=*/true).value();
   EXPECT_TRUE(closed.closed());
   EXPECT_THAT(Open(closed), ElementsAre("old"));
 }
 
-TEST_F(ClosingTest, MasterDownOrOlder_IsReportedBeforeTheCaIsCreated) {
+TEST_F(ClosingTest, MasterDown_IsReportedBeforeTheCaIsCreated) {
   masters_.Add(1, "m1:9400");
   masters_.Add(2, "m2:9400");
   masters_.list.set_self(1);
   masters_.list.mutable_masters(1)->set_reachable(false);
-  absl::Status refused = Close(false).status();
+  const absl::Status refused = Close(false).status();
   EXPECT_TRUE(HasReason(refused, v1::NOT_READY)) << refused;
   EXPECT_THAT(Text(refused), HasSubstr("m2:9400"));
-  masters_.list.mutable_masters(1)->set_reachable(true);
-  masters_.list.mutable_masters(1)->set_program_version("0.1");
-  refused = Close(false).status();
-  EXPECT_TRUE(HasReason(refused, v1::VERSION_MISMATCH)) << refused;
   EXPECT_EQ(identities_->State().number(), 0u);
 }
 

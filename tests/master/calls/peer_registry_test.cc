@@ -23,7 +23,7 @@ TEST_F(PeerRegistryTest, IdleClientWithoutIdentity_IsReportedWithItsExpiry) {
     opened.Notify();
   });
   opened.WaitForNotification();
-  peers_.Record(client, {.protocol = kCurrentProtocol}, 0);
+  peers_.Record(client, Caller(), 0);
   clock_.Advance(std::chrono::seconds(10));
   EXPECT_EQ(peers_.List().back().join_blocker, "");
   clock_.Advance(std::chrono::seconds(15));

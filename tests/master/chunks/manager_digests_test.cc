@@ -84,8 +84,6 @@ TEST_F(ManagerDigestsTest, SealedChunkOfRetainedFile_DigestIsLoggedSoon) {
   const v1::Chunk chunk = AppendAndSeal(MakeFile("audit"));
   ASSERT_TRUE(BecomesKnown(chunk, seconds(3)));
   EXPECT_EQ(Known(chunk), Sha256(kBytes));
-  EXPECT_EQ(*GetNumber(*tables_->Snapshot(), layout::kFormatVersionKey),
-            layout::kFormatWithDigests);
 }
 
 TEST_F(ManagerDigestsTest, NothingRetained_NoServerIsQueried) {

@@ -90,12 +90,6 @@ class ManagerDormantTest : public ManagerTest {
     EXPECT_TRUE(time_.RunUntil([&] { return pending->answer.has_value(); }, seconds(11)));
     tail_ = pending->answer.value_or(absl::UnknownError("no answer")).value();
   }
-  void SwitchOff() {
-    v1::MetaOp op;
-    op.mutable_change_setting()->set_name("dormant-spools");
-    op.mutable_change_setting()->set_value(0);
-    EXPECT_FALSE(log_->Apply(op)->has_error());
-  }
   // Returns the number of steps.
   int Trim() {
     v1::MetaOp op;
@@ -112,7 +106,6 @@ class ManagerDormantTest : public ManagerTest {
     return clients;
   }
   bool HasRow(uint64_t client) { return IsDormant(*tables_, log_id_, ClientId(client)).value(); }
-  uint64_t Format() { return GetNumber(*tables_, layout::kFormatVersionKey).value(); }
 
   InodeId file_, log_id_;
   v1::Chunk tail_;
@@ -122,12 +115,10 @@ TEST_F(ManagerDormantTest, SilentSpool_LeavesTheChunksAndReturnsWithItsOffsetsIn
   const uint64_t active = AddLostHost();
   sessions_.silent.clear();
   Rotate();
-  EXPECT_EQ(Format(), layout::kFormatWithRotation);
   const uint64_t lost = AddLostHost();
   Fill();
   EXPECT_THAT(ClientsInTail(), ElementsAre(active));
   EXPECT_TRUE(HasRow(lost) && HasRow(0) && !HasRow(active));
-  EXPECT_EQ(Format(), layout::kFormatWithDormantSpools);
 
   WriteAll(tail_, "more");
   Rotate();
@@ -204,22 +195,6 @@ TEST_F(ManagerDormantTest, AcceptedBatches_IncludeADormantEntry) {
   const v1::ClientMemory accepted = AcceptedBatches(*tables_, file_, ClientId(lost)).value();
   ASSERT_EQ(accepted.outcomes_size(), 2);
   EXPECT_EQ(accepted.outcomes(1).offset(), 1u);
-}
-
-TEST_F(ManagerDormantTest, SettingOff_KeepsTheFormat) {
-  SwitchOff();
-  const uint64_t lost = AddLostHost();
-  Roll();
-  EXPECT_THAT(ClientsInTail(), ElementsAre(lost));
-  EXPECT_EQ(Format(), layout::kFormatStandalone);
-}
-
-TEST_F(ManagerDormantTest, SettingOff_StillWakesEntries) {
-  const uint64_t lost = AddLostHost();
-  Roll();
-  SwitchOff();
-  Wake(lost);
-  EXPECT_THAT(ClientsInTail(), ElementsAre(lost));
 }
 
 TEST_F(ManagerDormantTest, Trim_DeletesARowOnlyWithItsSessionOrItsLog) {

@@ -400,13 +400,6 @@ TEST_F(SessionsTest, DismissedSpools_KeepTheirSessions_AndAreTrackedAgainAfterTh
   EXPECT_THAT(sessions_->ListUndelivered(10), ElementsAre(spool));
 }
 
-TEST_F(SessionsTest, OlderMasterTakesPart_NoSpoolIsOpened) {
-  options_.may_spool = [] { return MakeError(v1::VERSION_MISMATCH, "master b is older"); };
-  Restart();
-  EXPECT_TRUE(HasReason(OpenSpool().status(), v1::VERSION_MISMATCH));
-  EXPECT_TRUE(sessions_->IsLive(OpenSession()));
-}
-
 // The destructor must not clear state that the ticking thread is about to use.
 TEST_F(SessionsTest, Destroyed_WhileTicking_EndsCleanly) {
   options_.tick = Duration(0);
@@ -455,23 +448,6 @@ TEST_F(SessionsTest, FirstLock_IsRemembered) {
     answered = HasReason(status, v1::SESSION_EXPIRED);
   });
   EXPECT_TRUE(answered);
-}
-
-TEST_F(SessionsTest, OlderReleaseLedMeanwhile_AnySessionMayHaveLocks) {
-  const ClientId client = OpenSession();
-  Restart();
-  EXPECT_THAT(sessions_->MayHaveLocks(), ::testing::IsEmpty());
-  Stop();
-  {
-    const auto tables = OpenRocksDbTables(dir_ / "meta").value();
-    Overlay changes(tables.get());
-    PutNumber(changes, layout::kIncarnationKey, opened_.incarnation + 1);
-    ASSERT_TRUE(tables->Commit(changes).ok());
-  }
-  Start();
-  EXPECT_THAT(sessions_->MayHaveLocks(), ElementsAre(client));
-  Restart();
-  EXPECT_THAT(sessions_->MayHaveLocks(), ElementsAre(client));
 }
 
 TEST_F(SessionsTest, Spool_IsResumedByOneSuccessorOnly_AlsoAfterARestart) {

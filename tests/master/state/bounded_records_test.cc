@@ -54,7 +54,6 @@ class BoundedRecordsTest : public ::testing::Test {
       if (peer.Check({.role = v1::ROLE_MOUNT, .number = number}).ok()) accepted.push_back(number);
     return accepted;
   }
-  uint64_t Format() { return GetNumber(ns_.tables(), layout::kFormatVersionKey).value(); }
 
   TinyNamespace ns_;
 };
@@ -86,24 +85,18 @@ TEST_F(BoundedRecordsTest, RevokedIdentities_BeyondTheLimit_AreForgottenButStayR
   for (const auto& [number, identity] : IdentityRecords(ReadIdentities(ns_.tables()).value()))
     listed.push_back(number);
   EXPECT_EQ(listed, (std::vector<uint64_t>{valid, server, with_spool, 199, 200}));
-  EXPECT_EQ(Format(), layout::kFormatWithForgottenIdentities);
 
-  v1::SecurityState state = ReadSecurityState(ns_.tables()).value();
+  const v1::SecurityState state = ReadSecurityState(ns_.tables()).value();
   EXPECT_EQ(state.ended_size() + state.ended_ranges_size(), 8);
-  EXPECT_EQ(AcceptedUpTo(201, state), (std::vector<uint64_t>{valid, 201}));
-  ExpandEndedRanges(state);
-  EXPECT_EQ(state.ended_ranges_size(), 0);
   EXPECT_EQ(AcceptedUpTo(201, state), (std::vector<uint64_t>{valid, 201}));
 }
 
-TEST_F(BoundedRecordsTest, RevokedIdentities_WithinTheLimitOrWithOlderMasters_KeepTheFormat) {
-  const uint64_t before = Format();
+TEST_F(BoundedRecordsTest, RevokedIdentities_WithinTheLimitOrWithoutOne_StayListed) {
   for (uint64_t number = 1; number <= 6; ++number) {
     AddIdentity(number, v1::ROLE_MOUNT);
     Revoke(number, number <= 3 ? std::optional<uint32_t>(3) : std::nullopt);
   }
   EXPECT_EQ(ReadSecurityState(ns_.tables())->ended_size(), 6);
-  EXPECT_EQ(Format(), before);
 }
 
 }  // namespace
