@@ -34,7 +34,7 @@ struct RotateArguments {
   std::string path, every, above;
   std::vector<std::string> match;
   bool now = false, never = false, lift = false, resume = false;
-  bool confirmed = false, dry_run = false;
+  bool dry_run = false;
   bool changes_rule() const {
     return !every.empty() || !above.empty() || !match.empty() || never || lift || resume;
   }
@@ -44,7 +44,7 @@ absl::StatusOr<v1::SetRotationRequest> ToRotationRequest(const RotateArguments& 
   v1::SetRotationRequest request;
   request.set_lift(arguments.lift);
   request.set_exempt(arguments.never);
-  request.set_confirmed(arguments.confirmed);
+  request.set_confirmed(true);
   request.set_dry_run(arguments.dry_run);
   request.mutable_match()->Assign(arguments.match.begin(), arguments.match.end());
   if (!arguments.every.empty()) {
@@ -87,19 +87,6 @@ void PrintNames(const Names& names, Output& output) {
   for (int i = 0; i < std::min(names.size(), kMaxPrintedNames); ++i)
     output.out << "  " << EscapeControls(names[i]) << "\n";
   if (names.size() > kMaxPrintedNames) output.out << "  ...\n";
-}
-
-void PrintOlderClients(const Names& clients, Output& output) {
-  if (clients.empty()) return;
-  output.out << Counted(clients.size(), "client")
-             << " of an older release cannot append to a log once it has been rotated:\n";
-  PrintNames(clients, output);
-}
-
-absl::Status OlderClientsError() {
-  return MakeError(v1::NOT_PERMITTED,
-                   "nothing was changed, because older clients are connected: upgrade them, or "
-                   "repeat the command with --yes if they do not write these logs");
 }
 
 Json RotationRulesToJson(const v1::ListRotationResponse& rules) {
@@ -167,29 +154,26 @@ absl::StatusOr<std::vector<std::string>> RulesToChange(const MasterAdminClient& 
 }
 
 absl::StatusOr<ExitCode> RotateNow(const MasterAdminClient& master, const std::string& path,
-                                   bool confirmed, Output& output) {
+                                   Output& output) {
   if (path.empty())
     return MakeError(v1::INVALID, "give the file, as in 'appendfs rotate /web/app.log --now'");
   v1::RotateFileRequest request;
   request.set_path(path);
-  request.set_confirmed(confirmed);
+  request.set_confirmed(true);
   const absl::StatusOr<v1::RotateFileResponse> result = master.Call(std::move(request));
   if (!result.ok()) return WithPath(path, result.status());
   const bool is_rotated = !result->rotated_path().empty();
   if (output.json) {
-    Json json{{"rotated", is_rotated}, {"older_clients", NamesToJson(result->older_clients())}};
+    Json json{{"rotated", is_rotated}};
     AddBytes(json, "path", path);
     if (is_rotated) AddBytes(json, "rotated_path", result->rotated_path());
     output.out << ToPrettyText(json) << "\n";
-  } else if (!result->applied()) {
-    PrintOlderClients(result->older_clients(), output);
   } else {
     output.out << PrintableName(path)
                << (is_rotated ? StrCat(" was rotated to ", PrintableName(result->rotated_path()))
                               : " is empty, and was not rotated")
                << "\n";
   }
-  if (!result->applied()) return OlderClientsError();
   return ExitCode::kDone;
 }
 
@@ -200,9 +184,8 @@ absl::StatusOr<ExitCode> Rotate(const MasterAdminClient& master, const RotateArg
   if (!arguments.path.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(path, MasterPaths(context).Find(arguments.path));
   }
-  if (arguments.now) return RotateNow(master, path, arguments.confirmed, output);
+  if (arguments.now) return RotateNow(master, path, output);
   Json changes = Json::array();
-  bool needs_confirmation = false;
   if (arguments.changes_rule() || arguments.dry_run) {
     APPENDFS_ASSIGN_OR_RETURN(const auto directories, RulesToChange(master, arguments, path));
     for (const std::string& directory : directories) {
@@ -215,17 +198,13 @@ absl::StatusOr<ExitCode> Rotate(const MasterAdminClient& master, const RotateArg
                                                    ": rules are set on directories; use --match "
                                                    "for some of their files, or --now for one"));
       if (!change.ok()) return WithPath(directory, change.status());
-      needs_confirmation |= !change->applied() && !arguments.dry_run;
-      Json& json = changes.emplace_back(Json{
-          {"applied", change->applied()}, {"older_clients", NamesToJson(change->older_clients())}});
+      Json& json = changes.emplace_back(Json{{"applied", change->applied()}});
       AddBytes(json, "path", directory);
       if (arguments.dry_run)
         json.update({{"logs", change->logs()},
                      {"due_logs", change->due_logs()},
                      {"due_paths", NamesToJson(change->due_paths())}});
-      if (output.json) continue;
-      PrintOlderClients(change->older_clients(), output);
-      if (!arguments.dry_run) continue;
+      if (output.json || !arguments.dry_run) continue;
       output.out << change->due_logs() << " of " << Counted(change->logs(), "log")
                  << " would be rotated now\n";
       PrintNames(change->due_paths(), output);
@@ -238,9 +217,8 @@ absl::StatusOr<ExitCode> Rotate(const MasterAdminClient& master, const RotateArg
   if (output.json)
     output.out << ToPrettyText({{"directories", RotationRulesToJson(*rules)}, {"changes", changes}})
                << "\n";
-  else if (!needs_confirmation && !arguments.dry_run)
+  else if (!arguments.dry_run)
     PrintRotationRules(*rules, output);
-  if (needs_confirmation) return OlderClientsError();
   return ExitCode::kDone;
 }
 
@@ -284,11 +262,9 @@ void AddRotateVerb(CLI::App& app, Context& context) {
           ->excludes(every, above, match, never, lift);
   CLI::Option* const now = verb->add_flag("--now", arguments->now, "Rotate this file at once")
                                ->excludes(every, above, match, never, lift, resume);
-  CLI::Option* const yes = verb->add_flag(
-      "--yes", arguments->confirmed, "Proceed although clients of an older release are connected");
   verb->add_flag("--dry-run", arguments->dry_run,
                  "Only list the logs that the rule would rotate now")
-      ->excludes(yes, now, never, lift);
+      ->excludes(now, never, lift);
 }
 
 }  // namespace appendfs::cli

@@ -11,9 +11,8 @@ namespace appendfs {
 // short and printable whatever the peer sent. It may point into `reported`.
 inline std::string_view PeerVersion(std::string_view reported) {
   constexpr size_t kMaxBytes = 32;
-  if (reported.empty()) return "0.1.0";  // the only release that does not send the field
-  const bool is_valid =
-      reported.size() <= kMaxBytes && std::ranges::all_of(reported, absl::ascii_isgraph);
+  const bool is_valid = !reported.empty() && reported.size() <= kMaxBytes &&
+                        std::ranges::all_of(reported, absl::ascii_isgraph);
   return is_valid ? reported : "invalid";
 }
 

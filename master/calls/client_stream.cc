@@ -33,14 +33,6 @@ bool MayOpenInLookup(const v1::LookupRequest& request, const v1::Entry& entry) {
   return entry.attributes().type() == v1::REGULAR && entry.attributes().sealed_bytes() == 0;
 }
 
-// An older client cannot append to a successor. This makes its open for writing fail, rather than a
-// write that it has already acknowledged.
-void RefuseSuccessor(v1::FilePlan& plan) {
-  if (!IsSuccessor(plan.attributes())) return;
-  plan.set_sealed(true);
-  plan.set_appendable(false);
-}
-
 void RecordHost(const LeaderContext& context, uint64_t client, std::string_view host,
                 const std::string& address) {
   if (context.activity)
@@ -90,8 +82,6 @@ absl::Status ClientStream::OnHello(const FrameParser::Frame& frame) {
   APPENDFS_RETURN_IF_ERROR(
       CheckExpectedCluster(call.hello().cluster_uuid(), calls_.cluster_uuid()));
   watcher_ = leases_.Join(Self());
-  protocol_ = call.hello().version().current();
-  invalidates_first_ = protocol_ >= kProtocolInvalidatesFirst;
   return absl::OkStatus();
 }
 
@@ -140,12 +130,6 @@ Reply<Response> ClientStream::Answer(CallContext call_context,
       *(answer.*slot)() = *std::move(result);
     else
       *answer.mutable_error() = ToProto(result.status());
-    if (self->protocol_ < kProtocolWithLeaders && answer.error().reason() == v1::NOT_LEADER)
-      answer.mutable_error()->set_reason(v1::NOT_READY);
-    if (self->protocol_ < kProtocolWithRotation) {
-      if (answer.has_plan()) RefuseSuccessor(*answer.mutable_plan());
-      if (answer.entry().has_opened()) RefuseSuccessor(*answer.mutable_entry()->mutable_opened());
-    }
     self->calls_.authorizer().FilterResponse(call_context.authorization, answer);
     self->observer_.OnAnswered(call_context.call, call_context.began);
     self->Answer(std::move(answer));
@@ -445,7 +429,7 @@ void ClientStream::Serve(CallContext call_context, const v1::OpenTailRequest& re
                                              self->calls_.announced_tails().Add(handle, epoch);
                                          });
                     self->leases_.Change(
-                        {inode}, self->invalidates_first_ ? self->watcher_ : 0,
+                        {inode}, self->watcher_,
                         [answer = std::move(answer), opened = std::move(opened)]() mutable {
                           std::move(answer)(std::move(opened));
                         });

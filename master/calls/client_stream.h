@@ -70,9 +70,8 @@ class ClientStream final : public ServerStream<v1::MasterAnswer>, public InodeLe
     return std::static_pointer_cast<ClientStream>(this->shared_from_this());
   }
   Caller caller() const {
-    if (!peer_) return {.protocol = protocol_};
-    return {peer_->number, protocol_, peer_->role == v1::ROLE_GUEST, peer_->key,
-            peer_->key_fingerprint};
+    if (!peer_) return {};
+    return {peer_->number, peer_->role == v1::ROLE_GUEST, peer_->key, peer_->key_fingerprint};
   }
   // Authorizes the request, and restricts it to what the caller may do.
   absl::Status Admit(CallContext& call_context, v1::MasterCall& call);
@@ -135,10 +134,7 @@ class ClientStream final : public ServerStream<v1::MasterAnswer>, public InodeLe
   const std::function<void()> on_ended_;
   // This connection's ID in `leases_`; 0 until the client's hello has arrived.
   InodeLeaseTable::Watcher watcher_ = 0;
-  uint32_t protocol_ = 0;               // the newest protocol version that the client supports
   std::optional<int64_t> guest_owner_;  // as of the connection's first request
-  // True if the client processes all earlier invalidations before it uses a new tail chunk.
-  bool invalidates_first_ = false;
   // Names that the client looked up for appending and did not find, so it will probably create them
   // soon. Only used on the connection's thread.
   LruMap<std::pair<uint64_t, std::string>, std::monostate> expected_{kMaxExpected};

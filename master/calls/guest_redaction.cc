@@ -54,7 +54,6 @@ std::string MessageWithoutPaths(const v1::Error& error) {
   if (error.reason() == v1::QUOTA_EXCEEDED)
     return "a quota that includes the guest's directory is used up: remove files, or ask an "
            "operator to raise it";
-  // Older clients recognize the refusal for an open file by its text, so keep that phrase.
   if (IsOpenFileRefusal(FromProto(error)))
     return StrCat("the file ", kOpenFileRefusal, ": retry when it is closed");
   return "retention or the directory of another guest forbids this change: ask an operator";

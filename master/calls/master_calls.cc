@@ -184,7 +184,6 @@ void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
     if (!client.ok()) return std::move(reply)(client.status());
     client = DeduplicateSession(request, caller, *client);
     context_.sessions.RecordVersion(*client, PeerVersion(request.program_version()));
-    if (!request.spool()) context_.open_inodes.SetOlder(*client, !request.follows_logs());
     v1::OpenSessionResponse response;
     *response.mutable_version() = OurProtocol();
     response.set_client_id(client->value());
@@ -244,10 +243,7 @@ absl::StatusOr<v1::KeepAliveResponse> MasterCalls::DoKeepAlive(const v1::KeepAli
         context_.sessions.RecordInherited(client, request.inherited(), request.host()));
     return response;
   }
-  // Before the reclaim, which lets rotation and expiry act on what is known about this client.
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
-  if (!context_.sessions.IsSpool(client))
-    context_.open_inodes.SetOlder(client, !request.follows_logs());
   if (request.reclaim())
     for (const v1::OpenSuccessor& file : request.open_successors())
       context_.open_inodes.OpenSuccessor(client, InodeId(file.inode()), InodeId(file.log_id()));
@@ -267,8 +263,7 @@ absl::StatusOr<v1::KeepAliveResponse> MasterCalls::DoKeepAlive(const v1::KeepAli
   if (!request.has_path_claim())
     context_.sessions.RecordVersion(client, PeerVersion(request.program_version()));
   ExchangeSecurityState(client, caller, request.security_number(), request.next_key(), response);
-  if (request.follows_logs())
-    for (v1::RemovedLog& log : FindRemovedLogs(client)) *response.add_removed() = std::move(log);
+  for (v1::RemovedLog& log : FindRemovedLogs(client)) *response.add_removed() = std::move(log);
   AddRemovedRotated(client, response);
   return response;
 }
@@ -523,15 +518,12 @@ void MasterCalls::OpenTail(const v1::OpenTailRequest& request, Duration timeout,
 absl::StatusOr<v1::Attributes> MasterCalls::FindFileToAppend(
     const KeyValueReader& tables, const v1::OpenTailRequest& request) const {
   const InodeId inode(request.inode());
-  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, request.follows_log()
-                                                            ? GetCurrentFile(tables, inode)
-                                                            : GetInode(tables, inode));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, GetCurrentFile(tables, inode));
   // With one queue for the log and another for this file, a client's batches could overtake each
   // other.
   if (LogIdOf(file.attributes()) != inode && !PLANTED(kAppenderPerFile))
-    return MakeError(v1::NOT_PERMITTED, StrCat("inode ", inode,
-                                               " continues a rotated log, and this client is too "
-                                               "old to append to it: upgrade the client"));
+    return MakeError(v1::NOT_PERMITTED,
+                     StrCat("inode ", inode, " continues a rotated log: append to the log's id"));
   return file.attributes();
 }
 
@@ -549,7 +541,7 @@ void MasterCalls::OpenCurrentTail(const v1::OpenTailRequest& request, Duration d
         // A refusal, and the batches that come with it, are final only if the file is still
         // current.
         const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
-        if (!chunk.ok() && request.follows_log()) {
+        if (!chunk.ok()) {
           const absl::StatusOr<v1::Attributes> now = FindFileToAppend(*tables, request);
           if (!now.ok() || now->inode() != file.inode())
             return OpenCurrentTail(request, deadline, std::move(reply));

@@ -24,11 +24,7 @@ constexpr int kMaxRotationProblems = 5;
 
 RotationScan::Options RotationDriver::ScanOptions() const {
   return {.time_ns = context_.clock.WallNanos(),
-          .is_open_to_append =
-              [this](InodeId log) {
-                return open_inodes_.HasReportedWriter(log) || open_inodes_.HasOlderWriter(log);
-              },
-          .has_older_writer = [this](InodeId log) { return open_inodes_.HasOlderWriter(log); },
+          .is_open_to_append = [this](InodeId log) { return open_inodes_.HasReportedWriter(log); },
           .tail_lengths = tail_lengths_};
 }
 

@@ -164,9 +164,7 @@ absl::Status RotationScan::AddDue(v1::RotateOp op) {
                             GetDirectory(*tables_, InodeId(op.parent())));
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord file, GetInode(*tables_, InodeId(op.inode())));
   absl::Status may =
-      options_.has_older_writer(LogIdOf(file.attributes()))
-          ? OlderWriterError()
-          : PlanRotatedName(*tables_, directory, op.name(), file, options_.time_ns).status();
+      PlanRotatedName(*tables_, directory, op.name(), file, options_.time_ns).status();
   if (HasReason(may, v1::INPUT_OUTPUT)) return may;
   if (may.ok())
     plan_.due.push_back(std::move(op));

@@ -40,8 +40,7 @@ class RotationScan {
  public:
   struct Options {
     uint64_t time_ns = 0;
-    // These two take the id of a log.
-    std::function<bool(InodeId)> is_open_to_append, has_older_writer;
+    std::function<bool(InodeId log)> is_open_to_append;
     // Returns the current lengths of chunks that are not at rest, or 0 for those that are unknown.
     std::function<std::vector<uint64_t>(const std::vector<v1::Chunk>&)> tail_lengths;
     absl::flat_hash_map<InodeId, uint64_t> watched_sizes;  // from the previous scan

@@ -194,8 +194,6 @@ class NotLeaderStream final : public ServerStream<v1::MasterAnswer> {
   absl::Status OnHello(const FrameParser::Frame& frame) override {
     APPENDFS_ASSIGN_OR_RETURN(const auto call, ParseHeader<v1::MasterCall>(frame));
     APPENDFS_RETURN_IF_ERROR(CheckProtocol(call.hello().version(), "the client"));
-    if (call.hello().version().current() < kProtocolWithLeaders)
-      return MakeError(v1::NOT_READY, "this master is a standby, not the leader");
     return NotLeaderError(leader_);
   }
   absl::Status OnMessage(const FrameParser::Frame&) override { return absl::OkStatus(); }

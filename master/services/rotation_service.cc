@@ -8,7 +8,6 @@
 #include "absl/synchronization/notification.h"
 #include "common/executor.h"
 #include "common/log_chain.h"
-#include "common/protocol.h"
 #include "common/rpc/peer.h"
 #include "common/str_cat.h"
 #include "common/util/backoff.h"
@@ -21,7 +20,6 @@
 #include "master/state/names.h"
 #include "master/state/paths.h"
 #include "master/state/reads.h"
-#include "master/tables/layout.h"
 #include "master/tables/records.h"
 #include "proto/rotation.grpc.pb.h"
 
@@ -98,30 +96,6 @@ class RotationService final : public v1::Rotation::CallbackService {
   }
 
  private:
-  absl::Status CheckSupported(const KeyValueReader& tables) const {
-    APPENDFS_ASSIGN_OR_RETURN(const bool in_use, UsesRotation(tables));
-    if (in_use) return absl::OkStatus();
-    APPENDFS_RETURN_IF_ERROR(CheckAllSupport(context_.masters, kProtocolWithRotation, "rotation"));
-    const std::vector<std::string> older =
-        context_.chunks.ServersBelowProtocol(kProtocolWithRotation);
-    if (older.empty()) return absl::OkStatus();
-    return MakeError(v1::VERSION_MISMATCH,
-                     StrCat("chunkserver ", older.front(),
-                            " does not support rotation: upgrade all chunkservers first"));
-  }
-
-  // Lists the older clients in `response`, and returns true if there are none.
-  template <class Response>
-  bool ListOlderClients(Response& response) const {
-    const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
-    for (const ClientId client : context_.open_inodes.OlderClients()) {
-      const auto session =
-          GetRecord<v1::SessionRecord>(*tables, Table::kSessions, layout::IdKey(client));
-      if (session.ok() && *session) response.add_older_clients((*session)->description());
-    }
-    return response.older_clients().empty();
-  }
-
   absl::StatusOr<v1::SetRotationOp> PlanRule(const v1::SetRotationRequest& request) const {
     const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
     APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePath(*tables, request.path()));
@@ -138,13 +112,11 @@ class RotationService final : public v1::Rotation::CallbackService {
     APPENDFS_ASSIGN_OR_RETURN(
         *op.mutable_rule(),
         ChangedRotationRule(applied ? applied->rule : v1::RotationRule(), request));
-    APPENDFS_RETURN_IF_ERROR(CheckSupported(*tables));
     return op;
   }
 
   absl::StatusOr<v1::SetRotationResponse> Preview(const grpc::CallbackServerContext& call,
-                                                  const v1::SetRotationOp& op,
-                                                  v1::SetRotationResponse response) const {
+                                                  const v1::SetRotationOp& op) const {
     const std::shared_ptr<const KeyValueReader> tables = context_.log.Snapshot();
     RotationScan scan(tables, {InodeId(op.inode()), op.rule()}, context_.rotation->ScanOptions());
     for (bool is_complete = false; !is_complete;) {
@@ -152,6 +124,7 @@ class RotationService final : public v1::Rotation::CallbackService {
       APPENDFS_ASSIGN_OR_RETURN(is_complete, scan.Step());
     }
     const RotationPlan plan = scan.Finish();
+    v1::SetRotationResponse response;
     response.set_logs(plan.logs);
     response.set_due_logs(plan.due.size());
     for (const v1::RotateOp& due : plan.due) {
@@ -167,10 +140,8 @@ class RotationService final : public v1::Rotation::CallbackService {
            Reply<v1::SetRotationResponse> reply) {
     const absl::StatusOr<v1::SetRotationOp> change = CheckLeaderLease(context_, PlanRule(request));
     if (!change.ok()) return std::move(reply)(change.status());
+    if (request.dry_run()) return std::move(reply)(Preview(call, *change));
     v1::SetRotationResponse response;
-    const bool is_harmless = !HasRotationLimits(change->rule()) || ListOlderClients(response);
-    if (request.dry_run()) return std::move(reply)(Preview(call, *change, std::move(response)));
-    if (!is_harmless && !request.confirmed()) return std::move(reply)(std::move(response));
     response.set_applied(true);
     v1::MetaOp op;
     *op.mutable_set_rotation() = *change;
@@ -201,14 +172,12 @@ class RotationService final : public v1::Rotation::CallbackService {
     APPENDFS_RETURN_IF_ERROR(
         PlanRotatedName(*tables, directory, name, file, context_.rotation->ScanOptions().time_ns)
             .status());
-    APPENDFS_RETURN_IF_ERROR(CheckSupported(*tables));
     APPENDFS_RETURN_IF_ERROR(context_.chunks.CheckMetadataIsCurrent());
     if (!context_.open_inodes.IsComplete())
       return MakeError(
           v1::NOT_READY,
           "the leader has changed, and some clients have not reported their open "
           "files yet: try again; one that has died counts until its session times out");
-    if (context_.open_inodes.HasOlderWriter(LogIdOf(file.attributes()))) return OlderWriterError();
     v1::RotateOp op;
     op.set_parent(parent.value());
     op.set_name(name);
@@ -232,9 +201,8 @@ class RotationService final : public v1::Rotation::CallbackService {
 
   absl::StatusOr<v1::RotateFileResponse> Rotate(const v1::RotateFileRequest& request,
                                                 const v1::RotateOp& op) {
-    v1::RotateFileResponse response;
-    if (!ListOlderClients(response) && !request.confirmed()) return response;
     APPENDFS_ASSIGN_OR_RETURN(const v1::RotatedFile rotated, RotateWithRetries(op));
+    v1::RotateFileResponse response;
     response.set_applied(true);
     if (rotated.successor() != 0)
       response.set_rotated_path(

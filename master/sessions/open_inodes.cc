@@ -90,21 +90,6 @@ void OpenInodes::SetKeepsRemoved(ClientId client) {
   keeping_.insert(client);
 }
 
-void OpenInodes::SetOlder(ClientId client, bool is_older) {
-  absl::MutexLock lock(&mutex_);
-  if (is_older)
-    older_.insert(client);
-  else
-    older_.erase(client);
-}
-
-std::vector<ClientId> OpenInodes::OlderClients() const {
-  absl::MutexLock lock(&mutex_);
-  std::vector<ClientId> clients(older_.begin(), older_.end());
-  std::sort(clients.begin(), clients.end());
-  return clients;
-}
-
 absl::Status OpenInodes::Register(ClientId client, InodeId inode, bool is_appendable) {
   absl::MutexLock lock(&mutex_);
   auto decided = [this, inode]()
@@ -156,7 +141,6 @@ void OpenInodes::CloseAll(ClientId client) {
   absl::MutexLock lock(&mutex_);
   to_reclaim_.erase(client);
   keeping_.erase(client);
-  older_.erase(client);
   auto found = by_client_.find(client);
   if (found == by_client_.end()) return;
   std::vector<InodeId> inodes;
@@ -185,11 +169,6 @@ bool OpenInodes::IsOpen(InodeId inode) const {
 bool OpenInodes::IsOpenToAppend(InodeId log) const {
   absl::MutexLock lock(&mutex_);
   return IsOpenToAppendLocked(log);
-}
-
-bool OpenInodes::HasOlderWriter(InodeId log) const {
-  absl::MutexLock lock(&mutex_);
-  return HasWriterAmong(older_, log);
 }
 
 bool OpenInodes::HasReportedWriter(InodeId log) const {
@@ -290,18 +269,10 @@ absl::Status OpenInodes::PreparePurge(v1::MetaOp& op, const KeyValueReader& tabl
   return absl::OkStatus();
 }
 
-absl::Status OpenInodes::PrepareRotation(v1::MetaOp& op, const KeyValueReader& tables) const {
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<InodeId> logs,
-                            LogsContinuingIn(tables, {InodeId(op.rotate().inode())}));
-  if (HasOlderWriter(logs.front())) op.add_open_inodes(op.rotate().inode());
-  return absl::OkStatus();
-}
-
 absl::Status OpenInodes::Prepare(v1::MetaOp& op, const KeyValueReader& tables) {
   op.clear_open_inodes();
   op.clear_kept_inodes();
   if (op.has_expire()) return PrepareExpiry(op, tables);
-  if (op.has_rotate()) return PrepareRotation(op, tables);
   if (op.has_purge_trash()) return PreparePurge(op, tables);
   APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> losing, InodesLosingLastName(op, tables));
   APPENDFS_ASSIGN_OR_RETURN(std::vector<InodeId> checked, FilesCheckedByRetention(op, tables));
@@ -390,11 +361,10 @@ bool OpenInodes::IsOpenToAppendLocked(InodeId log) const {
   return !to_reclaim_.empty() || writers_.contains(log);
 }
 
-bool OpenInodes::HasWriterAmong(const absl::flat_hash_set<ClientId>& clients, InodeId log,
-                                ClientId except) const {
+bool OpenInodes::HasKeepingWriter(InodeId log, ClientId except) const {
   const auto found = writers_.find(log);
   return std::any_of(
-      clients.begin(), clients.end(), [&](ClientId client) ABSL_NO_THREAD_SAFETY_ANALYSIS {
+      keeping_.begin(), keeping_.end(), [&](ClientId client) ABSL_NO_THREAD_SAFETY_ANALYSIS {
         return client != except && (to_reclaim_.contains(client) ||
                                     (found != writers_.end() && found->second.contains(client)));
       });
@@ -417,7 +387,7 @@ bool OpenInodes::OnLogRemoved(InodeId log, ClientId remover) {
     removed_by_writer_.insert(log);
   else
     removed_by_writer_.erase(log);
-  return HasWriterAmong(keeping_, log, /*except=*/is_writer ? ClientId() : remover);
+  return HasKeepingWriter(log, /*except=*/is_writer ? ClientId() : remover);
 }
 
 void OpenInodes::OpenLocked(ClientId client, InodeId inode, bool is_appendable, InodeId log,

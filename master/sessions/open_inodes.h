@@ -70,9 +70,6 @@ class OpenInodes final : public MetaLogGate {
   // --- properties of clients, which CloseAll forgets ---------------------------
   // Records OpenSessionRequest.keeps_removed.
   void SetKeepsRemoved(ClientId client);
-  // Records whether the client is too old to continue in the successor of a rotated file.
-  void SetOlder(ClientId client, bool is_older);
-  std::vector<ClientId> OlderClients() const;
 
   // --- opens -----------------------------------------------------------------
   // Registers an open. Returns NO_ENTRY if the inode is being purged. OK does not mean that the
@@ -106,7 +103,6 @@ class OpenInodes final : public MetaLogGate {
   std::vector<InodeId> TakeOrphans(size_t limit = SIZE_MAX);
   bool IsOpen(InodeId inode) const;
   bool IsOpenToAppend(InodeId log) const;
-  bool HasOlderWriter(InodeId log) const;
   // Unlike IsOpenToAppend, returns true only if a client has said so with SetAppendable.
   bool HasReportedWriter(InodeId log) const;
   // Returns the clients that have `inode` open or append to `log`, and whether they append.
@@ -131,10 +127,8 @@ class OpenInodes final : public MetaLogGate {
   absl::Status Register(ClientId client, InodeId inode, bool is_appendable);
   absl::Status PrepareExpiry(v1::MetaOp& op, const KeyValueReader& tables);
   absl::Status PreparePurge(v1::MetaOp& op, const KeyValueReader& tables);
-  absl::Status PrepareRotation(v1::MetaOp& op, const KeyValueReader& tables) const;
-  // Returns true if one of `clients` but `except` may append to `log`.
-  bool HasWriterAmong(const absl::flat_hash_set<ClientId>& clients, InodeId log,
-                      ClientId except = ClientId()) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
+  // Returns true if a client in `keeping_`, other than `except`, may append to `log`.
+  bool HasKeepingWriter(InodeId log, ClientId except) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   // Returns true if the client has reported that it appends to `log`, or has yet to reclaim its
   // files.
   bool IsReportedWriter(ClientId client, InodeId log) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
@@ -175,7 +169,6 @@ class OpenInodes final : public MetaLogGate {
   absl::flat_hash_map<InodeId, int> reported_writers_ ABSL_GUARDED_BY(mutex_);  // by log
   absl::flat_hash_set<InodeId> removed_by_writer_ ABSL_GUARDED_BY(mutex_);      // logs with writers
   absl::flat_hash_set<ClientId> keeping_ ABSL_GUARDED_BY(mutex_);  // see SetKeepsRemoved
-  absl::flat_hash_set<ClientId> older_ ABSL_GUARDED_BY(mutex_);    // see SetOlder
   absl::flat_hash_set<ClientId> to_reclaim_ ABSL_GUARDED_BY(mutex_);
   // Inodes that have, or may have, lost their last link while open: those that are still open, and
   // those that can be purged. There can be many of the former, for days.

@@ -8,11 +8,9 @@
 namespace appendfs {
 namespace {
 
-// The unchanged reports of an older client are logged only this often. The next leader may
-// therefore show a last contact that is too early by this much.
+// Unchanged reports, as from a client that cannot save their count, are logged only this often. The
+// next leader may therefore show a last contact that is too early by this much.
 constexpr Duration kLogContactEvery = std::chrono::minutes(10);
-// Three of the fixed intervals at which older clients report.
-constexpr Duration kOlderClientTimeout = std::chrono::minutes(3);
 constexpr int kMaxSummarizedHosts = 10;
 // Keeps the sum over a million spools from overflowing, whatever their clients report.
 constexpr uint64_t kMaxReportedBytes = uint64_t{1} << 43;
@@ -21,11 +19,11 @@ uint64_t OldestRecordRank(const SpoolTable::Spool& spool) {
   return spool.bytes() == 0 ? UINT64_MAX : spool.report.waiting_since_ns();
 }
 
-// Refused records and those of older clients have no age, so they count from their first report.
+// Refused records have no age, so they count from their first report.
 uint64_t WaitingSince(const v1::SpoolFill& fill, uint64_t before_ns, uint64_t now_ns) {
   if (fill.bytes() == 0 && fill.refused_bytes() == 0) return 0;
   const uint64_t oldest_ns = now_ns - std::min(fill.oldest_ms(), now_ns / 1'000'000) * 1'000'000;
-  const bool has_age = fill.has_oldest_ms() && fill.refused_bytes() == 0;
+  const bool has_age = fill.refused_bytes() == 0;
   return has_age || before_ns == 0 ? oldest_ns : std::min(oldest_ns, before_ns);
 }
 
@@ -127,13 +125,10 @@ v1::NoteSpoolOp SpoolTable::OnInherited(ClientId client, const v1::InheritedSpoo
     changes.set_copied_through(spool.copied_through = report.through_sequence());
   if (spool.superseded != report.delivered())
     changes.set_superseded(spool.superseded = report.delivered());
-  const bool is_older = host.empty();  // such a client counts no reports either
   // A rebooted host has all records of its old session. A host that was started from its disk
   // image, or rolled back to a snapshot without the backlog, must not hide that they are missing.
   const bool has_all =
-      (is_older ||
-       (host == spool.report.host() && report.reports() >= spool.report.fill().reports())) &&
-      (spool.report.fill().bytes() == 0 || spool.copied_through != 0 || report.counts_backlogs());
+      host == spool.report.host() && report.reports() >= spool.report.fill().reports();
   const bool dismissed = (spool.superseded && has_all) ||
                          (spool.dismissed && (spool.superseded || spool.silent_since_ns != 0));
   if (spool.dismissed != dismissed) changes.set_dismissed(spool.dismissed = dismissed);
@@ -163,7 +158,7 @@ std::vector<v1::NoteSpoolOp> SpoolTable::MarkSilent() {
   for (auto next = reporting_.begin(); next != reporting_.end();) {
     const ClientId client = *next++;
     Spool& spool = spools_.at(client);
-    if (now - spool.last_keepalive < TimeoutOf(spool)) continue;
+    if (now - spool.last_keepalive < timeout_) continue;
     Unindex(client);
     spool.silent_since_ns = std::max<uint64_t>(spool.report.heard_ns(), 1);
     Index(client, spool);
@@ -205,8 +200,8 @@ v1::SessionInfo::Delivery SpoolTable::DeliveryOf(const Spool& spool) const {
   if (spool.dismissed) return v1::SessionInfo::DISMISSED;
   if (spool.silent_since_ns != 0) return v1::SessionInfo::SILENT;
   if (spool.bytes() == 0) return v1::SessionInfo::EMPTY;
-  return AgeOf(spool.report.waiting_since_ns()) < TimeoutOf(spool) ? v1::SessionInfo::WAITING
-                                                                   : v1::SessionInfo::STUCK;
+  return AgeOf(spool.report.waiting_since_ns()) < timeout_ ? v1::SessionInfo::WAITING
+                                                           : v1::SessionInfo::STUCK;
 }
 
 std::vector<ClientId> SpoolTable::ListUndelivered(size_t limit) const {
@@ -269,12 +264,6 @@ void SpoolTable::Index(ClientId client, const Spool& spool) {
   if (spool.dismissed) return;
   silent_.emplace(OldestRecordRank(spool), client);
   silent_bytes_ += spool.bytes();
-}
-
-Duration SpoolTable::TimeoutOf(const Spool& spool) const {
-  const v1::SpoolFill& fill = spool.report.fill();
-  const bool is_older = fill.room_bytes() != 0 && !fill.has_oldest_ms();
-  return is_older ? std::max(timeout_, kOlderClientTimeout) : timeout_;
 }
 
 Duration SpoolTable::AgeOf(uint64_t wall_ns) const {

@@ -50,7 +50,7 @@ class SpoolTable {
   void Remove(ClientId client);
 
   v1::NoteSpoolOp OnOwnerAlive(ClientId client, uint64_t identity);
-  // `host` is the sender's host name, which older clients leave empty.
+  // `host` is the sender's host name.
   v1::NoteSpoolOp OnFill(ClientId client, const v1::SpoolFill& fill, std::string_view host);
   v1::NoteSpoolOp OnInherited(ClientId client, const v1::InheritedSpool& report,
                               std::string_view host);
@@ -79,7 +79,6 @@ class SpoolTable {
   // Every change to a spool's indexed fields lies between these two calls.
   Spool& Unindex(ClientId client);
   void Index(ClientId client, const Spool& spool);
-  Duration TimeoutOf(const Spool& spool) const;
   Duration AgeOf(uint64_t wall_ns) const;
   ByTime ReportingWithRecords() const;
 

@@ -32,12 +32,6 @@ absl::StatusOr<v1::InodeRecord> GetCurrentFile(const KeyValueReader& tables, Ino
                    StrCat("inode ", log, " was rotated, and its successor has been removed"));
 }
 
-absl::StatusOr<bool> UsesRotation(const KeyValueReader& tables) {
-  APPENDFS_ASSIGN_OR_RETURN(const std::optional<std::string> marker,
-                            tables.Get(Table::kMeta, layout::kRotationKey));
-  return marker.has_value();
-}
-
 bool MatchesRotationRule(const v1::RotationRule& rule, const std::string& name) {
   return std::ranges::any_of(rule.match(), [&name](const std::string& pattern) {
     return fnmatch(pattern.c_str(), name.c_str(), FNM_PERIOD) == 0;
@@ -96,12 +90,6 @@ absl::StatusOr<RotatedName> PlanRotatedName(const KeyValueReader& tables,
   if (const uint64_t quota = QuotaBelow(directory); quota != 0)
     APPENDFS_RETURN_IF_ERROR(CheckQuota(tables, quota, {.files = 1}));
   return RotatedName{std::move(rotated), stamp};
-}
-
-absl::Status OlderWriterError() {
-  return MakeError(v1::VERSION_MISMATCH,
-                   "a client of an older release has it open: upgrade that client, which 'appendfs "
-                   "admin file' shows");
 }
 
 }  // namespace appendfs

@@ -27,8 +27,6 @@ using DirectoryRotation = DirectoryRule<v1::RotationRule>;
 inline constexpr auto& OwnRotationRule = OwnRule<v1::RotationRule>;
 inline constexpr auto& NearestRotationRule = NearestRule<v1::RotationRule>;
 
-// Returns false if there has never been a rule or a rotation, with a single lookup.
-absl::StatusOr<bool> UsesRotation(const KeyValueReader& tables);
 inline bool HasRotationLimits(const v1::RotationRule& rule) { return HasLimits(rule); }
 
 // Returns true if `name` matches one of the rule's patterns.
@@ -58,8 +56,5 @@ bool IsContinuedLog(const v1::InodeRecord& file, InodeId directory, std::string_
 absl::StatusOr<RotatedName> PlanRotatedName(const KeyValueReader& tables,
                                             const v1::InodeRecord& directory, std::string_view name,
                                             const v1::InodeRecord& file, uint64_t now_ns);
-
-// Returns the error for a file that cannot be rotated because an older client appends to it.
-absl::Status OlderWriterError();
 
 }  // namespace appendfs

@@ -11,7 +11,6 @@
 #include "common/str_cat.h"
 #include "master/state/append_time.h"
 #include "master/state/directory_policy.h"
-#include "master/state/format.h"
 #include "master/state/last_restore.h"
 #include "master/state/log_index.h"
 #include "master/state/ops/directories.h"
@@ -28,6 +27,11 @@ namespace {
 
 absl::Status RotationIsStale(const v1::RotateOp& request, std::string_view why) {
   return MakeError(v1::STALE_COMMAND, StrCat("'", request.name(), "' was not rotated: ", why));
+}
+
+// Without this key, a leader of release 0.6.0 refuses to rotate while a master is down.
+void MarkRotationInUse(KeyValueTransaction& tables) {
+  tables.Put(Table::kMeta, layout::kRotationKey, "");
 }
 
 absl::Status CheckNameAndRule(const KeyValueReader& tables, const v1::RotateOp& request) {
@@ -94,7 +98,7 @@ absl::Status ApplySetRotation(const v1::SetRotationOp& request, Operation& opera
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t id, TakeNumbers(tables, layout::kNextInodeKey, 1));
   rule.set_id(id);
   rule.set_restored_ns(restored_ns);
-  FormatForRotation(tables);
+  MarkRotationInUse(tables);
   return ChangePolicy(tables, InodeId(request.inode()), [&](v1::QuotaRecord& policy) {
     if (request.has_rule())
       *policy.mutable_rotation() = rule;
@@ -109,7 +113,6 @@ absl::Status ApplyRotate(const v1::RotateOp& request, Operation& operation) {
   APPENDFS_RETURN_IF_ERROR(CheckNameAndRule(tables, request));
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord file, GetInode(tables, inode));
   APPENDFS_RETURN_IF_ERROR(CheckIsLog(tables, file, request.name()));
-  if (IsOpen(operation, inode)) return OlderWriterError();
   std::optional<v1::ChunkRecord> parked;
   if (file.tail_handle() != 0 && !file.tail_sealed()) {
     APPENDFS_ASSIGN_OR_RETURN(parked, FindChunk(tables, ChunkHandle(file.tail_handle())));
@@ -161,7 +164,7 @@ absl::Status ApplyRotate(const v1::RotateOp& request, Operation& operation) {
   APPENDFS_RETURN_IF_ERROR(AddName(operation, parent, name.name, {inode, v1::REGULAR}));
   APPENDFS_RETURN_IF_ERROR(ReplaceName(operation, parent, request.name(), current, current));
   APPENDFS_RETURN_IF_ERROR(AdvanceLogIndex(tables, parent));
-  FormatForRotation(tables);
+  MarkRotationInUse(tables);
 
   rotated.set_name(name.name);
   rotated.set_successor(successor.attributes().inode());

@@ -430,25 +430,6 @@ TEST_F(ClientStreamTest, ChangeForAnotherIncarnation_DoesNothing) {
   EXPECT_TRUE(Call(make)->make_node().created());
 }
 
-// An old client would treat the unknown reason NOT_LEADER as an I/O error, and would not try
-// another master.
-TEST_F(ClientStreamTest, OldClient_GetsNotReadyInsteadOfNotLeader) {
-  for (const uint32_t version : {kProtocolWithLeaders - 1, kProtocolWithLeaders}) {
-    const auto link = std::make_shared<FakeLink<v1::MasterAnswer>>();
-    const auto stream = std::make_shared<ClientStream>(link, calls_, leases_, observer_);
-    v1::MasterCall hello;
-    hello.mutable_hello()->mutable_version()->set_lowest(1);
-    hello.mutable_hello()->mutable_version()->set_current(version);
-    ASSERT_TRUE(stream->OnFrame({hello.SerializeAsString(), Buffer()}).ok());
-    v1::MasterCall make = MakeFile(1, "f");
-    make.set_incarnation(opened_.incarnation + 1);
-    ASSERT_TRUE(stream->OnFrame({make.SerializeAsString(), Buffer()}).ok());
-    EXPECT_EQ(link->written.back().error().reason(),
-              version < kProtocolWithLeaders ? v1::NOT_READY : v1::NOT_LEADER);
-    stream->OnClosed(absl::OkStatus());
-  }
-}
-
 TEST_F(WatchedStreamTest, CacheLease_EndsWithTheLeaderLease) {
   ASSERT_TRUE(Call(MakeFile(1, "f")).ok());
   EXPECT_GT(CallWithLease(LookUp("f")).watched_ms(), 200u);

@@ -48,11 +48,7 @@ class RotationTest : public ExpiryFixture {
   }
   RotationScan::Options ScanOptions() {
     return {.time_ns = clock_.WallNanos(),
-            .is_open_to_append =
-                [this](InodeId log) {
-                  return open_->HasReportedWriter(log) || open_->HasOlderWriter(log);
-                },
-            .has_older_writer = [this](InodeId log) { return open_->HasOlderWriter(log); },
+            .is_open_to_append = [this](InodeId log) { return open_->HasReportedWriter(log); },
             .tail_lengths =
                 [this](const auto& tails) {
                   return std::vector<uint64_t>(tails.size(), tail_length_);
@@ -93,9 +89,7 @@ class RotationTest : public ExpiryFixture {
 };
 
 TEST_F(RotationTest, Rotations_FormAChainWhoseNamesIncreaseAgainstTheClock) {
-  EXPECT_EQ(*GetNumber(ns_.tables(), layout::kFormatVersionKey), 1u);
   const v1::RotatedFile one = Rotate().rotated();
-  EXPECT_EQ(*GetNumber(ns_.tables(), layout::kFormatVersionKey), layout::kFormatWithRotation);
   EXPECT_EQ(Rotate().rotated().successor(), 0u) << "an empty file stays";
   Append(one.successor(), 5);
   clock_.error = -std::chrono::hours(1);
@@ -177,18 +171,6 @@ TEST_F(RotationTest, Purge_TakesAnOpenRotatedFile_UnlessTheArchiveHoldsIt_AndNev
   EXPECT_EQ(Apply(purge).id(), 1u);
   EXPECT_FALSE(ns_.Exists(first_));
   EXPECT_TRUE(ns_.Exists(rotated.successor()));
-}
-
-TEST_F(RotationTest, OlderWriter_BlocksTheScanAndTheOperation) {
-  open_->SetOlder(kClient, true);
-  ASSERT_TRUE(open_->Open(kClient, InodeId(first_)).ok());
-  SetRotation(0, 1);
-  EXPECT_THAT(RunRotation(std::chrono::seconds(5)), testing::IsEmpty());
-  EXPECT_EQ(rotation_report_.blocked.count, 1u);
-  EXPECT_EQ(Rotate().error().reason(), v1::VERSION_MISMATCH);
-  open_->CloseAll(kClient);
-  OpenToAppend(first_);
-  EXPECT_THAT(RunRotation(std::chrono::seconds(5)), testing::SizeIs(1));
 }
 
 TEST_F(RotationTest, Period_RotatesOpenAndGrownLogsOnceEach) {

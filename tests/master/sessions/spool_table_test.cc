@@ -11,20 +11,22 @@ class SpoolTableTest : public ::testing::Test {
  protected:
   static constexpr Duration kPeriod = std::chrono::seconds(10);
 
-  ClientId Add(uint64_t bytes, bool is_older = false) {
+  ClientId Add(uint64_t bytes) {
     const ClientId client(table_.size() + 1);
     table_.OnOpened(client, {});
     v1::SpoolFill fill;
     fill.set_bytes(bytes);
     fill.set_room_bytes(1000);
-    if (!is_older) fill.set_oldest_ms(0);
+    fill.set_oldest_ms(0);
+    fill.set_reports(1);
     table_.OnFill(client, fill, "web1");
     return client;
   }
-  void Inherit(ClientId client, uint64_t through, std::string_view host) {
+  void Inherit(ClientId client, uint64_t through, std::string_view host, uint64_t reports = 1) {
     v1::InheritedSpool report;
     report.set_through_sequence(through);
     report.set_delivered(through == 0);
+    report.set_reports(reports);
     table_.OnInherited(client, report, host);
   }
   size_t PassPeriod() {
@@ -52,20 +54,13 @@ TEST_F(SpoolTableTest, Backlog_IsWaitingThenStuckThenSilent) {
   EXPECT_EQ(table_.Summarize().ByteSizeLong(), 0u);
 }
 
-TEST_F(SpoolTableTest, OlderClient_IsNotSilentBetweenItsReports) {
-  Add(0, /*is_older=*/true);
-  EXPECT_EQ(PassPeriod(), 0u);
-  clock_.Advance(std::chrono::minutes(3));
-  EXPECT_EQ(PassPeriod(), 1u);
-}
-
 TEST_F(SpoolTableTest, Successor_DismissesOnlyWhatItHasDelivered) {
   const ClientId rebooted = Add(5), rolled_back = Add(5), cloned = Add(0);
   PassPeriod();
   Inherit(rebooted, 9, "web1");
   EXPECT_EQ(StateOf(rebooted), v1::SessionInfo::SILENT);
   Inherit(rebooted, 0, "web1");
-  Inherit(rolled_back, 0, "web1");
+  Inherit(rolled_back, 0, "web1", /*reports=*/0);
   Inherit(cloned, 0, "web2");
   EXPECT_EQ(StateOf(rebooted), v1::SessionInfo::DISMISSED);
   EXPECT_EQ(table_.ListUndelivered(10), (std::vector{rolled_back, cloned}));

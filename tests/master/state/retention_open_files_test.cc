@@ -29,13 +29,13 @@ TEST_F(RetentionTest, EmptyFileThatIsOpen_CannotBeRemovedReplacedOrMovedOut) {
   EXPECT_TRUE(run_while_open(ns_.UnlinkOp(below_, "log.1")).ok()) << "it cannot grow any more";
 }
 
-TEST(OpenFileRefusalTest, DetailDecides_AndThePhraseOnlyWithoutOne) {
+TEST(OpenFileRefusalTest, DetailDecides_AndNotThePhrase) {
   const auto received = [](v1::Error::Detail detail, std::string_view message) {
     return FromProto(ToProto(WithDetail(detail, MakeError(v1::NOT_PERMITTED, message))));
   };
   EXPECT_TRUE(IsOpenFileRefusal(received(v1::Error::OPEN_FILE, "another wording")));
   EXPECT_FALSE(IsOpenFileRefusal(received(v1::Error::RETAINED, kOpenFileRefusal))) << "a file name";
-  EXPECT_TRUE(IsOpenFileRefusal(received(v1::Error::DETAIL_UNSPECIFIED, kOpenFileRefusal)));
+  EXPECT_FALSE(IsOpenFileRefusal(received(v1::Error::DETAIL_UNSPECIFIED, kOpenFileRefusal)));
 }
 
 class RemovedOpenFileTest : public RetentionTest {

@@ -56,10 +56,6 @@ def test_cold_file_reads_as_before_and_comes_back(
     assert outputs() == before
     with guest(cluster, "reader", "read") as point:
         assert (point / "log").read_bytes() == OLDER + NEWER
-    old_client = environment(
-        APPENDFS_PROTOCOL="1-7", APPENDFS_MASTER=cluster.master, **cluster.identity()
-    )
-    assert run(EMULATING_APPENDFS, "cat", "/web/log", env=old_client).stdout == before[0]
 
     cluster.cli("admin", "masters", "lead")
     cluster.wait_healthy()

@@ -16,7 +16,6 @@ from harness.here import Here
 from harness.logs import APPEND, contents, opened, rotate, rotated_files, write_synced
 from harness.master_data import master
 from harness.offline_host import OfflineHost
-from harness.versions import restart_as
 from operations.scrape import get
 from tools import fails_with, run, wait_until
 
@@ -181,31 +180,6 @@ def test_spool_of_a_crashed_host_reaches_the_current_file(here: Here, tmp_path: 
     host.await_drained()
     host.unmount()
     assert contents(here.m / "app.log") == [b"spooled\n"]
-
-
-@pytest.mark.slow
-def test_older_client_blocks_its_logs_and_reads_the_others(
-    make_cluster: Callable[..., Cluster],
-) -> None:
-    cluster = make_cluster(closed=False)
-    restart_as(cluster, "cs1", "1-11")
-    refused = cluster.cli("rotate", "/", "--above", "1B", check=False)
-    assert refused.returncode != 0 and "upgrade all chunkservers" in refused.stderr
-    cluster.restart("cs1")
-    restart_as(cluster, "mount2", "1-11")
-    with opened(cluster.m / "new.log") as new, opened(cluster.m2 / "old.log") as old:
-        write_synced(new, b"new\n")
-        write_synced(old, b"old\n")
-        refused = cluster.cli("rotate", "/", "--above", "1B", check=False)
-        assert refused.returncode == REFUSED and str(cluster.m2) in refused.stdout
-        cluster.cli("rotate", "/", "--above", "1B", "--yes")
-        await_rotations(cluster.m2 / "new.log", 1)
-        wait_until(lambda: "older release" in str(rule_at(cluster, "/")["problem"]))
-        write_synced(old, b"more\n")
-        assert contents(cluster.m / "old.log") == [b"old\nmore\n"]
-    assert contents(cluster.m2 / "new.log") == [b"new\n", b""]
-    with fails_with(errno.EPERM):
-        os.open(cluster.m2 / "new.log", APPEND)
 
 
 @pytest.mark.slow

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import APPENDFS, EMULATING_APPENDFS, PATIENCE, Cluster, environment
+from cluster import APPENDFS, PATIENCE, Cluster, environment
 from promises.commands import entries
 from tools import run, wait_until
 
@@ -193,12 +193,6 @@ def test_user_restores_what_mv_could_move(cluster: Cluster, user: User) -> None:
     assert user.cli("cat /sticky/mine/log").stdout == "line\n"
     refused = user.cli(f"trash restore {ids['/private/removed']} --to /shared", check=False)
     assert HIDDEN in refused.stderr
-
-
-def test_trash_without_recorded_modes_goes_by_the_present_ones(user: User) -> None:
-    older = User(user.home, {**user.variables, "APPENDFS_PROTOCOL": "1-12"}, EMULATING_APPENDFS)
-    listed = older.cli("trash ls").stdout
-    assert "/public/removed" in listed and "/private" not in listed and "/gone" not in listed
 
 
 def test_operator_needs_neither_root_nor_permissions(cluster: Cluster, user: User) -> None:
