@@ -76,7 +76,6 @@ constexpr Method kMethods[] = {
     {"Events/ListEvents", kInspector},
     {"Expiry/ListExpiry", kMount | kInspector},
     {"Expiry/SetExpiry", kAuditedOperator},
-    {"FileLocks/Keep", kUser | kGuest},
     {"FileLocks/Reclaim", kUser | kGuest},
     {"FileLocks/Set", kUser | kGuest},
     {"FileLocks/Test", kUser | kGuest},

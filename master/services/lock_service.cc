@@ -37,15 +37,6 @@ class LockService final : public v1::FileLocks::CallbackService {
     });
     return reactor;
   }
-  Reactor* Keep(Context* context, const v1::KeepLockRequest* request,
-                v1::KeepLockResponse* response) override {
-    if (absl::Status allowed = Check(*context, *request, /*is_taken=*/false); !allowed.ok())
-      return Answer(context, response,
-                    CheckLeaderLease<v1::KeepLockResponse>(context_, std::move(allowed)));
-    auto* reactor = new CancellableReactor<v1::KeepLockResponse>(response);
-    locks_.Keep(*request, reactor->reply());
-    return reactor;
-  }
   Reactor* Withdraw(Context* context, const v1::WithdrawLockRequest* request,
                     v1::WithdrawLockResponse* response) override {
     return AnswerTo(context, *request, response, [&] { return locks_.Withdraw(*request); });

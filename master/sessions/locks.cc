@@ -10,9 +10,6 @@
 namespace appendfs {
 namespace {
 
-// A client keeps a lock for a second, and gets another to deliver its appends.
-constexpr Duration kMaxKeepTime = std::chrono::seconds(2);
-
 absl::Status FencingError(InodeId inode) {
   return MakeError(v1::NOT_READY, StrCat("inode=", inode,
                                          ": the lock's former holder is being fenced at the "
@@ -67,14 +64,13 @@ Locks::Locks(SessionTable& sessions, const std::vector<ClientId>& holders, const
       former_holders_(std::move(fencing), holders) {}
 
 void Locks::Send(Answers answers) {
-  for (auto& [done, outcome, may_keep] : answers) {
+  for (auto& [done, outcome] : answers) {
     if (!outcome.ok()) {
       std::move(done)(outcome.status());
       continue;
     }
     v1::SetLockResponse response;
     response.set_outcome(*outcome);
-    response.set_may_keep(may_keep);
     std::move(done)(std::move(response));
   }
 }
@@ -148,10 +144,6 @@ void Locks::SetLocked(const v1::SetLockRequest& request, const FileLock& lock, S
   if (unlock && to_reclaim_.contains(call.client))
     former_holders_.OnRequested(
         {.inode = lock.inode, .whole_file = lock.whole_file, .mode = LockMode::kExclusive});
-  if (RecallFor(request, answers) && action == v1::SetLockRequest::LOCK) {
-    answers.push_back({std::move(done), MakeError(v1::NOT_READY, "the lock is being recalled")});
-    return;
-  }
   Outcome outcome = v1::SetLockResponse::GRANTED;
   if (unlock) {
     if (request.has_in_doubt() && table_.HasAny(call.client, lock.inode))
@@ -172,53 +164,8 @@ void Locks::SetLocked(const v1::SetLockRequest& request, const FileLock& lock, S
     }
   }
   answered.Insert(call.number);
-  const bool may_keep =
-      request.wants_to_keep() && !unlock && lock.whole_file && lock.mode == LockMode::kExclusive &&
-      outcome == v1::SetLockResponse::GRANTED && table_.WaitersFor(lock.inode).empty();
-  if (may_keep) kept_[lock.inode] = {call, lock.owner, clock_.Monotonic() + kMaxKeepTime};
-  answers.push_back({std::move(done), outcome, may_keep});
+  answers.push_back({std::move(done), outcome});
   CollectGranted(answers);
-}
-
-void Locks::Recall(Kept& kept, Answers& answers) {
-  kept.is_recalled = true;
-  if (kept.recall)
-    answers.push_back({std::exchange(kept.recall, nullptr), v1::SetLockResponse::WITHDRAWN});
-}
-
-bool Locks::RecallFor(const v1::SetLockRequest& request, Answers& answers) {
-  const auto found = kept_.find(InodeId(request.lock().inode()));
-  if (found == kept_.end() || !request.lock().whole_file()) return false;
-  Kept& kept = found->second;
-  const bool is_own =
-      kept.call.client == ClientId(request.client_id()) && kept.owner == request.lock().owner();
-  if (!is_own && request.action() == v1::SetLockRequest::UNLOCK) return false;
-  Recall(kept, answers);
-  if (!is_own && clock_.Monotonic() < kept.until) return true;
-  kept_.erase(found);
-  return false;
-}
-
-void Locks::Keep(const v1::KeepLockRequest& request, KeepDone done) {
-  SetDone recall = [done = std::move(done)](const auto&) mutable {
-    std::move(done)(v1::KeepLockResponse());
-  };
-  Answers answers;
-  {
-    absl::MutexLock locked(&mutex_);
-    const auto found = kept_.find(InodeId(request.lock().inode()));
-    if (found != kept_.end() &&
-        found->second.call == LockCall{ClientId(request.client_id()), request.number()}) {
-      if (request.is_in_use()) {
-        Recall(found->second, answers);
-        kept_.erase(found);
-      } else if (!found->second.is_recalled) {
-        std::swap(found->second.recall, recall);
-      }
-    }
-  }
-  if (recall) answers.push_back({std::move(recall), v1::SetLockResponse::WITHDRAWN});
-  Send(std::move(answers));
 }
 
 void Locks::RequireFence(InodeId inode, ClientId former, Answers& answers) {
@@ -357,9 +304,6 @@ void Locks::EndClient(ClientId client) {
     for (const InodeId inode : table_.LockedExclusively(client))
       RequireFence(inode, client, answers);
     table_.EndClient(client);
-    for (auto& [inode, kept] : kept_)
-      if (kept.call.client == client) Recall(kept, answers);
-    std::erase_if(kept_, [client](const auto& one) { return one.second.call.client == client; });
     done_.erase(client);
     std::erase_if(successors_, [client](const auto& one) { return one.second == client; });
     for (auto at = waiting_.lower_bound({client, 0});

@@ -114,8 +114,6 @@ class Locks {
   // Each RPC fails with SESSION_EXPIRED if the client has no session.
   using SetDone = absl::AnyInvocable<void(absl::StatusOr<v1::SetLockResponse>) &&>;
   void Set(const v1::SetLockRequest& request, SetDone done);
-  using KeepDone = absl::AnyInvocable<void(absl::StatusOr<v1::KeepLockResponse>) &&>;
-  void Keep(const v1::KeepLockRequest& request, KeepDone done);
   absl::StatusOr<v1::WithdrawLockResponse> Withdraw(const v1::WithdrawLockRequest& request);
   absl::StatusOr<v1::TestLockResponse> Test(const v1::TestLockRequest& request);
   // Restores a client's locks after a restart, a failover or the end of its session. `refused` has
@@ -136,18 +134,9 @@ class Locks {
   struct Answer {
     SetDone done;
     absl::StatusOr<Outcome> outcome;
-    bool may_keep = false;
   };
   using Answers = std::vector<Answer>;
   static void Send(Answers answers);
-  // An exclusive flock that its client may be keeping without a program that holds it.
-  struct Kept {
-    LockCall call;
-    uint64_t owner = 0;
-    Duration until{};  // after that, the lock counts as in use even if its client is silent
-    bool is_recalled = false;
-    SetDone recall = nullptr;  // answers the client's Keep, if that has arrived
-  };
 
   absl::Status CheckSession(ClientId client) const;
   absl::Status CheckGrace(ClientId client, bool unlock) const ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
@@ -160,10 +149,6 @@ class Locks {
   // Keeps the file's locks from being granted before a fence. The waiters have to ask again.
   void RequireFence(InodeId inode, ClientId former, Answers& answers)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  static void Recall(Kept& kept, Answers& answers);
-  // Recalls the file's kept lock for a request. Returns true if a program may not be holding it.
-  bool RecallFor(const v1::SetLockRequest& request, Answers& answers)
-      ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   // Adds the responses for waiting requests that have been granted.
   void CollectGranted(Answers& answers) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
 
@@ -175,7 +160,6 @@ class Locks {
   absl::Mutex mutex_;
   LockTable table_ ABSL_GUARDED_BY(mutex_);
   std::map<LockCall, SetDone> waiting_ ABSL_GUARDED_BY(mutex_);
-  std::map<InodeId, Kept> kept_ ABSL_GUARDED_BY(mutex_);
   // The sequence numbers of each client's lock requests that have been answered.
   std::map<ClientId, IntervalSet> done_ ABSL_GUARDED_BY(mutex_);
   std::set<ClientId> to_reclaim_ ABSL_GUARDED_BY(mutex_);

@@ -81,15 +81,15 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
             (std::set<std::string>{"ArchiveAccess/LocateChunk", "ArchiveAccess/ReportFailedRead",
                                    "ArchiveAccess/SignUpload", "ServerRegistry/Heartbeat",
                                    "ServerRegistry/Register", "ServerRegistry/ReportChunks"}));
-  EXPECT_EQ(MayCallAs(v1::ROLE_MOUNT),
-            (std::set<std::string>{
-                "Compression/ListCompression", "Expiry/ListExpiry", "FileLocks/Keep",
-                "FileLocks/Reclaim", "FileLocks/Set", "FileLocks/Test", "FileLocks/Withdraw",
-                "Quotas/ListQuotas", "Retention/GetRetention", "Retention/SealFile",
-                "Rotation/ListRotation", "Trash/ListTrash", "Trash/RestoreTrash"}));
+  EXPECT_EQ(
+      MayCallAs(v1::ROLE_MOUNT),
+      (std::set<std::string>{
+          "Compression/ListCompression", "Expiry/ListExpiry", "FileLocks/Reclaim", "FileLocks/Set",
+          "FileLocks/Test", "FileLocks/Withdraw", "Quotas/ListQuotas", "Retention/GetRetention",
+          "Retention/SealFile", "Rotation/ListRotation", "Trash/ListTrash", "Trash/RestoreTrash"}));
   EXPECT_EQ(MayCallAs(v1::ROLE_GUEST),
-            (std::set<std::string>{"FileLocks/Keep", "FileLocks/Reclaim", "FileLocks/Set",
-                                   "FileLocks/Test", "FileLocks/Withdraw"}));
+            (std::set<std::string>{"FileLocks/Reclaim", "FileLocks/Set", "FileLocks/Test",
+                                   "FileLocks/Withdraw"}));
   const std::set<std::string> seen = {"Admin/GetFile",
                                       "Admin/GetStatus",
                                       "Admin/ListQuarantine",
@@ -137,7 +137,6 @@ TEST_F(AccessTest, EachRole_MayCallThese) {
                                 "Expiry/SetExpiry",
                                 "Rotation/RotateFile",
                                 "Rotation/SetRotation",
-                                "FileLocks/Keep",
                                 "FileLocks/Reclaim",
                                 "FileLocks/Set",
                                 "FileLocks/Test",

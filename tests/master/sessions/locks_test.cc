@@ -51,25 +51,11 @@ class LocksTest : public testing::Test {
     request.set_number(number);
     request.set_action(action);
     *request.mutable_lock() = Spec(is_exclusive_);
-    request.mutable_lock()->set_whole_file(keeps_);
-    request.set_wants_to_keep(keeps_);
     auto answer = std::make_shared<Answer>();
     locks_->Set(request,
                 [answer](absl::StatusOr<SetLockResponse> now) { *answer = std::move(now); });
     return answer;
   }
-  // Returns whether the first client's lock has been recalled.
-  std::shared_ptr<bool> Keep(bool is_in_use) {
-    v1::KeepLockRequest request;
-    request.set_client_id(kOneClient.value());
-    request.set_number(1);
-    request.set_is_in_use(is_in_use);
-    *request.mutable_lock() = Spec();
-    auto is_recalled = std::make_shared<bool>();
-    locks_->Keep(request, [is_recalled](const auto&) { *is_recalled = true; });
-    return is_recalled;
-  }
-  bool keeps_ = false;
   SetLockResponse::Outcome Now(const std::shared_ptr<Answer>& answer) {
     EXPECT_TRUE(*answer && (*answer)->ok());
     return *answer && (*answer)->ok() ? (**answer)->outcome() : SetLockResponse::WITHDRAWN;
@@ -118,35 +104,6 @@ class LocksTest : public testing::Test {
   std::unique_ptr<Locks> locks_ =
       std::make_unique<Locks>(sessions_, std::vector<ClientId>(), clock_);
 };
-
-TEST_F(LocksTest, KeptLock_RequestThatDoesNotBlock_WaitsForTheRecall) {
-  keeps_ = true;
-  EXPECT_TRUE((**Set(kOneClient, 1, SetLockRequest::LOCK))->may_keep());
-  const auto is_recalled = Keep(/*is_in_use=*/false);
-  EXPECT_FALSE(*is_recalled);
-  EXPECT_EQ(ReasonIn(Set(kOtherClient, 1, SetLockRequest::LOCK)), v1::NOT_READY);
-  EXPECT_TRUE(*is_recalled);
-  Set(kOneClient, 2, SetLockRequest::UNLOCK);
-  EXPECT_EQ(Now(Set(kOtherClient, 1, SetLockRequest::LOCK)), SetLockResponse::GRANTED);
-}
-
-TEST_F(LocksTest, KeptLock_InUse_Collides) {
-  keeps_ = true;
-  Set(kOneClient, 1, SetLockRequest::LOCK);
-  EXPECT_EQ(ReasonIn(Set(kOtherClient, 1, SetLockRequest::LOCK)), v1::NOT_READY);
-  EXPECT_TRUE(*Keep(/*is_in_use=*/false));  // the recall came first
-  Keep(/*is_in_use=*/true);
-  EXPECT_EQ(Now(Set(kOtherClient, 1, SetLockRequest::LOCK)), SetLockResponse::COLLIDES);
-}
-
-TEST_F(LocksTest, ContendedLock_IsNotKept) {
-  keeps_ = true;
-  Set(kOneClient, 1, SetLockRequest::LOCK);
-  const auto waiter = Set(kOtherClient, 1, SetLockRequest::LOCK_OR_WAIT);
-  Set(kOneClient, 2, SetLockRequest::UNLOCK);
-  ASSERT_EQ(Now(waiter), SetLockResponse::GRANTED);
-  EXPECT_FALSE((**waiter)->may_keep());
-}
 
 TEST_F(LocksTest, Waiter_IsAnsweredWhenItHasTheLock) {
   EXPECT_EQ(Now(Set(kOneClient, 1, SetLockRequest::LOCK)), SetLockResponse::GRANTED);
