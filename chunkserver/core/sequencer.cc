@@ -200,7 +200,7 @@ bool Sequencer::TryPipeline(const Ready& ready, Duration now) {
       members_.size() != kReplicationFactor || degraded())
     return false;
   const ChainRoute route = ChainPolicy::RouteOf(self_, members_[1].id, members_[2].id);
-  if (!output_.SupportsForwarding(route.middle) || !output_.SupportsForwarding(route.last))
+  if (!output_.IsLinkEstablished(route.middle) || !output_.IsLinkEstablished(route.last))
     return false;
   if (chain_ == nullptr)
     chain_ = std::make_unique<ReplicationChain>(route, *chain_policy_, options_.max_lag_bytes);

@@ -65,7 +65,7 @@ class Sequencer {
                                    const absl::StatusOr<ConfirmedLength>& answer) = 0;
     virtual void Report(const ChunkEvent& event) = 0;
     // Returns true if the member is connected, and can send and receive forwarded batches.
-    virtual bool SupportsForwarding(ServerId /*member*/) const { return false; }
+    virtual bool IsLinkEstablished(ServerId /*member*/) const { return false; }
   };
 
   // The maximum number of clients that a chunk may add to the dedup table. Clients inherited from

@@ -208,9 +208,9 @@ void Chunk::SendReady(ServerId to, const Ready& ready, When when) {
   Send(to, ready, when == When::kSoon ? &DeferredActions::FlushSoon : &DeferredActions::Flush);
 }
 
-bool Chunk::SupportsForwarding(ServerId member) const {
+bool Chunk::IsLinkEstablished(ServerId member) const {
   const Member* remote = FindRemote(member);
-  return remote != nullptr && remote->link->supports_forwarding();
+  return remote != nullptr && remote->link->is_established();
 }
 
 void Chunk::AnswerClient(StreamId to, const ClientOutcome& outcome) {

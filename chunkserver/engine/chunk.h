@@ -112,7 +112,7 @@ class Chunk final : private Replica::Output, private Sequencer::Output {
   void CastVote(const Vote& vote) override;
   // Implements Sequencer::Output.
   void SendReady(ServerId to, const Ready& ready, When when) override;
-  bool SupportsForwarding(ServerId member) const override;
+  bool IsLinkEstablished(ServerId member) const override;
   // COMMIT can be delayed, because a reader that needs the current length queries the primary. A
   // separate message for each commit would cost as much as the READY.
   void SendCommit(ServerId to, const Commit& commit) override {

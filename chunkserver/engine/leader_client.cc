@@ -161,7 +161,7 @@ void LeaderClient::OnAnswer(const std::vector<std::string>& masters) {
 }
 
 void LeaderClient::SetMasters(const std::vector<std::string>& masters) {
-  if (masters.empty()) return;  // standalone masters and older versions send no list
+  if (masters.empty()) return;  // a standalone master sends no list
   masters_ = masters;
   // Keep the configured addresses as a fallback, because the names that the masters use for each
   // other may not resolve on this host.

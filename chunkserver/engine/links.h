@@ -45,8 +45,8 @@ class PeerLink : public MessageSink {
   virtual void Queue(const Ready& ready) = 0;
   virtual void Queue(const Commit& commit) = 0;
   virtual void Queue(const Confirm& confirm) = 0;
-  // Returns true if the link is connected to a server that supports pipelined replication.
-  virtual bool supports_forwarding() const { return false; }
+  // Returns true if the peer has accepted the current connection.
+  virtual bool is_established() const { return false; }
 };
 
 // All links of this server; one per other server, shared by its chunks.

@@ -20,7 +20,7 @@ namespace appendfs {
 namespace {
 
 // Fetches the time index of the first `length` bytes of another server's replica. Returns
-// NOT_SUPPORTED if that server has no time indexes.
+// NOT_SUPPORTED if the fetcher has no time indexes.
 absl::StatusOr<TimeIndex> FetchTimeIndex(ChunkFetcher& fetcher, const std::string& address,
                                          ChunkHandle handle, Epoch epoch, uint64_t length) {
   v1::TimeIndexRequest request;
@@ -32,9 +32,6 @@ absl::StatusOr<TimeIndex> FetchTimeIndex(ChunkFetcher& fetcher, const std::strin
   for (uint64_t at = 0; at < length; at = index.length()) {
     request.set_offset(at);
     const absl::StatusOr<v1::TimeIndexResponse> page = fetcher.FetchTimes(address, request);
-    // This is how a server of an older release refuses a call that it does not know.
-    if (HasReason(page.status(), v1::INVALID))
-      return MakeError(v1::NOT_SUPPORTED, StrCat(address, " has no time indexes"));
     APPENDFS_RETURN_IF_ERROR(page.status());
     uint64_t end = page->begin();
     for (int i = 0; i < page->lengths_size() && i < page->seconds_size() && i < page->exact_size();
@@ -249,7 +246,7 @@ absl::StatusOr<TimeIndex> ReplicaReconciler::FetchTimes(const CopySource& source
     return own;
   }
   absl::Status error;
-  bool has_old_source = false;
+  bool is_unsupported = false;
   std::optional<std::pair<size_t, TimeIndex>> inexact;
   for (size_t i = 0; i < source.addresses.size(); ++i) {
     const size_t next = (first + i) % source.addresses.size();
@@ -265,14 +262,14 @@ absl::StatusOr<TimeIndex> ReplicaReconciler::FetchTimes(const CopySource& source
       return times;
     }
     error = times.status();
-    has_old_source = has_old_source || HasReason(error, v1::NOT_SUPPORTED);
+    is_unsupported = is_unsupported || HasReason(error, v1::NOT_SUPPORTED);
   }
   // If the only reachable source has no index, a copy without one is better than no copy.
   if (inexact) {
     first = inexact->first;
     return std::move(inexact->second);
   }
-  if (error.ok() || has_old_source) return TimeIndex();
+  if (error.ok() || is_unsupported) return TimeIndex();
   return error;
 }
 

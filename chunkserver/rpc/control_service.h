@@ -8,6 +8,10 @@ namespace appendfs {
 
 // The ChunkControl gRPC service. Commands that wait for a disk complete on the store's thread.
 // Other commands that may block run on a worker pool, and long copies on a separate pool.
+//
+// Masters of this release call only Inspect and Greet, and send the other commands over links
+// (command_stream.h). A master of release 0.6.0 sends those here until the server has registered
+// with it, so their handlers must stay as long as that release is supported.
 class ControlService final : public v1::ChunkControl::CallbackService {
  public:
   ControlService(CommandHandler& handler, WorkerPool& command_pool, WorkerPool& copies)

@@ -56,12 +56,12 @@ class PeerStreams::Link final : public PeerLink, public std::enable_shared_from_
   void Queue(const Commit& commit) override { Add(commit); }
   void Queue(const Confirm& confirm) override { Add(confirm); }
   void Flush() override;
-  bool supports_forwarding() const override { return supports_forwarding_.load(); }
+  bool is_established() const override { return is_established_.load(); }
 
   const std::string& address() const { return address_; }
   ServerId server() const { return server_; }
   PeerStreams& owner() { return owner_; }
-  void OnHelloAck(bool supports_forwarding);  // called when the peer has responded to the hello
+  void OnHelloAck();  // called when the peer has responded to the hello
   void OnBroken(const Stream* stream);
   void Stop();
 
@@ -73,7 +73,7 @@ class PeerStreams::Link final : public PeerLink, public std::enable_shared_from_
   PeerStreams& owner_;
   const ServerId server_;
   const std::string address_;
-  std::atomic<bool> supports_forwarding_{false};  // from the hello response of stream_
+  std::atomic<bool> is_established_{false};  // the peer has responded to the hello of stream_
 
   absl::Mutex mutex_;
   // The current stream to the peer; null until there is a message to send.
@@ -111,7 +111,7 @@ absl::Status PeerStreams::Stream::OnFrame(const FrameParser::Frame& frame) {
   if (reply.has_refusal()) return FromProto(reply.refusal());
   if (reply.has_version()) {
     APPENDFS_RETURN_IF_ERROR(CheckProtocol(reply.version(), StrCat("server ", link_->server())));
-    link_->OnHelloAck(reply.supports_forwarding());
+    link_->OnHelloAck();
   }
   std::vector<Vote> votes;
   std::vector<ConfirmAnswer> confirms;
@@ -173,9 +173,9 @@ void PeerStreams::Link::Connect(const std::shared_ptr<Stream>& stream) {
   stream->WriteNext();
 }
 
-void PeerStreams::Link::OnHelloAck(bool supports_forwarding) {
+void PeerStreams::Link::OnHelloAck() {
   absl::MutexLock lock(&mutex_);
-  supports_forwarding_ = supports_forwarding && !stopped_;
+  is_established_ = !stopped_;
   backoff_ = Duration::zero();
 }
 
@@ -184,7 +184,7 @@ void PeerStreams::Link::OnBroken(const Stream* stream) {
     absl::MutexLock lock(&mutex_);
     if (stream_.get() != stream) return;
     stream_ = nullptr;
-    supports_forwarding_ = false;
+    is_established_ = false;
     backoff_ = DoubledBackoff(backoff_, kFirstBackoff, kLastBackoff);
   }
   owner_.engine_->OnPeerBroken(server_);
@@ -195,7 +195,7 @@ void PeerStreams::Link::Stop() {
   {
     absl::MutexLock lock(&mutex_);
     stopped_ = true;
-    supports_forwarding_ = false;
+    is_established_ = false;
     stream = std::exchange(stream_, nullptr);
   }
   if (stream) stream->Close();

@@ -28,7 +28,7 @@ class PeerStreamServer final : public ServerStream<v1::ReplicateReply>, public V
   absl::Status OnHello(const FrameParser::Frame& frame) override;
   absl::Status OnMessage(const FrameParser::Frame& frame) override;
   void FillHelloResponse(v1::ReplicateReply& reply) override {
-    reply.set_supports_forwarding(true);
+    reply.set_supports_forwarding(true);  // release 0.6.0 reads it
   }
   bool Admitted() override { return engine_.AdmitsPeers(); }
   void OnEnded() override;

@@ -13,7 +13,7 @@ struct MisplacedOptions {
   // time is multiplied by the number of its recent lags.
   Duration lag_penalty = std::chrono::seconds(2);
   // How long to wait for a writer to close the chunk with its next batch, before a recovery seals
-  // it. Clients and servers older than protocol version 3 never close it.
+  // it.
   Duration close_timeout = std::chrono::seconds(5);
   // A chunk is replaced if one of its members is down for this long, which is more than a restart
   // takes. A new chunk with two replicas is then better than the old one with a missing third: once

@@ -230,9 +230,6 @@ absl::Status RoleManager::JoinOthers() {
         return joined.status();
     }
   }
-  // Check the cluster and the free space here too, because masters of an older release do not check
-  // them.
-  APPENDFS_RETURN_IF_ERROR(CheckFits(request, joined->cluster_uuid(), joined->table_bytes()));
   LOG(INFO) << "joining cluster " << joined->cluster_uuid() << " as master " << joined->member_id()
             << ", " << address_;
   return CreateConsensusLog(
@@ -242,15 +239,7 @@ absl::Status RoleManager::JoinOthers() {
 
 absl::Status RoleManager::CheckMayBegin() const {
   APPENDFS_RETURN_IF_ERROR(RawRaftNode::Check());
-  APPENDFS_RETURN_IF_ERROR(context_->disk_space.Check());
-  const std::vector<std::string> old =
-      standalone_->leader_state().context().chunks.ServersBelowProtocol(kProtocolWithFailover);
-  if (old.empty()) return absl::OkStatus();
-  return MakeError(
-      v1::VERSION_MISMATCH,
-      StrCat(
-          "chunkservers of an older release do not support master failover; upgrade them first: ",
-          absl::StrJoin(old, ", ")));
+  return context_->disk_space.Check();
 }
 
 absl::Status RoleManager::CheckStarted() const {

@@ -55,7 +55,7 @@ class SimPeerLink final : public PeerLink, public std::enable_shared_from_this<S
   }
   void Queue(const Confirm& confirm) override { confirms_.push_back(confirm); }
   // This does not wait for a hello response, so a forwarded batch can even overtake the hello.
-  bool supports_forwarding() const override { return stream_ != nullptr; }
+  bool is_established() const override { return stream_ != nullptr; }
   void Flush() override {
     if (ready_.empty() && commits_.empty() && confirms_.empty()) return;
     if (stream_ == nullptr) Connect();

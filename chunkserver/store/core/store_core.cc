@@ -241,7 +241,7 @@ ChunkStore::Usage StoreCore::usage() const {
                               : 0;
   usage.total_inodes = store_.inodes.total();
   usage.available_inodes = store_.inodes.available();
-  // Placement and the choice of a disk go by free bytes, also in older masters.
+  // Placement and the choice of a disk go by free bytes.
   if (store_.inodes.is_exhausted()) usage.available_bytes = 0;
   usage.chunks = store_.replicas.size();
   usage.highest_handle = store_.highest_handle;

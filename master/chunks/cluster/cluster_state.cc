@@ -154,11 +154,9 @@ void ClusterState::Propose(v1::MetaOp op, ProposeCallback done) {
   });
 }
 
-void ClusterState::Reconnect(ServerId server, std::string address, uint32_t protocol,
-                             bool restarted) {
-  Post([this, server, address = std::move(address), protocol, restarted] {
+void ClusterState::Reconnect(ServerId server, std::string address, bool restarted) {
+  Post([this, server, address = std::move(address), restarted] {
     client_->Reconnect(address);
-    client_->SetProtocol(address, protocol);
     if (restarted) sender_.Restarted(server);
   });
 }

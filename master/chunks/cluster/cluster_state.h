@@ -107,7 +107,7 @@ class ClusterState {
   }
   // Reconnects to a server that has just registered. `restarted` means that it is a new process;
   // see CommandSender::Restarted.
-  void Reconnect(ServerId server, std::string address, uint32_t protocol, bool restarted);
+  void Reconnect(ServerId server, std::string address, bool restarted);
   // For queries, as opposed to commands. Do not call the client with the mutex held.
   ServerClient& client() { return *client_; }
 

@@ -24,7 +24,7 @@ namespace {
 // channel older than this, the name is resolved again.
 constexpr Duration kDnsTtl = std::chrono::seconds(10);
 
-class GrpcServerClient final : public ServerClient {
+class GrpcServerClient final : public ServerRpcClient {
  public:
   explicit GrpcServerClient(std::shared_ptr<Credentials> credentials)
       : credentials_(std::move(credentials)) {}
@@ -40,29 +40,6 @@ class GrpcServerClient final : public ServerClient {
         &running_));
   }
 
-  void Call(const std::string& address, v1::CreateChunksRequest request, Duration timeout,
-            Done<v1::CreateChunksResponse> done) override {
-    Start(&Stub::async_interface::CreateChunks, address, std::move(request), timeout,
-          std::move(done));
-  }
-  void Call(const std::string& address, v1::FenceRequest request, Duration timeout,
-            Done<v1::FenceResponse> done) override {
-    Start(&Stub::async_interface::Fence, address, std::move(request), timeout, std::move(done));
-  }
-  void Call(const std::string& address, v1::ConformRequest request, Duration timeout,
-            Done<v1::ConformResponse> done) override {
-    Start(&Stub::async_interface::Conform, address, std::move(request), timeout, std::move(done));
-  }
-  void Call(const std::string& address, v1::OpenChunksRequest request, Duration timeout,
-            Done<v1::OpenChunksResponse> done) override {
-    Start(&Stub::async_interface::OpenChunks, address, std::move(request), timeout,
-          std::move(done));
-  }
-  void Call(const std::string& address, v1::DeleteChunksRequest request, Duration timeout,
-            Done<v1::DeleteChunksResponse> done) override {
-    Start(&Stub::async_interface::DeleteChunks, address, std::move(request), timeout,
-          std::move(done));
-  }
   void Call(const std::string& address, v1::InspectRequest request, Duration timeout,
             Done<v1::InspectResponse> done) override {
     Start(&Stub::async_interface::Inspect, address, std::move(request), timeout, std::move(done));
@@ -221,7 +198,7 @@ class GrpcServerClient final : public ServerClient {
 
 }  // namespace
 
-std::unique_ptr<ServerClient> MakeGrpcServerClient(std::shared_ptr<Credentials> credentials) {
+std::unique_ptr<ServerRpcClient> MakeGrpcServerClient(std::shared_ptr<Credentials> credentials) {
   return std::make_unique<GrpcServerClient>(std::move(credentials));
 }
 

@@ -1,4 +1,3 @@
-#include <algorithm>
 #include <chrono>
 #include <utility>
 #include <vector>
@@ -10,7 +9,6 @@
 #include "common/executor.h"
 #include "common/link/call_link.h"
 #include "common/link/io_threads.h"
-#include "common/protocol.h"
 #include "master/chunks/cluster/server_client.h"
 
 namespace appendfs {
@@ -19,7 +17,7 @@ namespace {
 // A connection that has received nothing for this long may lead to a dead process.
 constexpr Duration kMaxIdleOnReconnect = std::chrono::seconds(1);
 
-// Sends commands over links to the servers that support them, and everything else over gRPC.
+// Sends commands over links, and everything else over gRPC.
 class LinkServerClient final : public ServerClient {
  public:
   explicit LinkServerClient(const std::shared_ptr<Credentials>& credentials)
@@ -32,8 +30,7 @@ class LinkServerClient final : public ServerClient {
       absl::MutexLock lock(&mutex_);
       links.swap(links_);
     }
-    for (const auto& [address, link] : links)
-      if (link != nullptr) link->Stop();
+    for (const auto& [address, link] : links) link->Stop();
     threads_.Stop();
     timers_.reset();
     grpc_client_.reset();
@@ -88,26 +85,11 @@ class LinkServerClient final : public ServerClient {
     if (link != nullptr) link->CloseIfIdleSince(clock_.Monotonic() - kMaxIdleOnReconnect);
   }
 
-  void SetProtocol(const std::string& address, uint32_t protocol) override {
-    std::shared_ptr<CommandLink> old;
-    {
-      absl::MutexLock lock(&mutex_);
-      if (std::min(protocol, OurProtocol().current()) >= kProtocolWithCommandLinks) {
-        links_.try_emplace(address);
-      } else if (auto known = links_.extract(address)) {
-        old = std::move(known.mapped());
-      }
-    }
-    if (old != nullptr) old->Stop();
-  }
-
  private:
   template <class Request, class Response>
   void Command(const std::string& address, Request request, Duration timeout, Done<Response> done,
                Request* (v1::CommandCall::*part)(), Response* (v1::CommandAnswer::*answer)()) {
     const std::shared_ptr<CommandLink> link = LinkTo(address, request.origin().cluster_uuid());
-    if (link == nullptr)
-      return grpc_client_->Call(address, std::move(request), timeout, std::move(done));
     v1::CommandCall call;
     *(call.*part)() = std::move(request);
     link->Call(std::move(call), clock_.Monotonic() + timeout,
@@ -119,22 +101,19 @@ class LinkServerClient final : public ServerClient {
                });
   }
 
-  // Returns the link to the server, or null if the server does not support command links.
   std::shared_ptr<CommandLink> LinkTo(const std::string& address, const std::string& cluster) {
     absl::MutexLock lock(&mutex_);
-    const auto known = links_.find(address);
-    if (known == links_.end()) return nullptr;
-    if (known->second == nullptr)
-      known->second = std::make_shared<CommandLink>(threads_, *timers_, clock_, address, cluster);
-    return known->second;
+    std::shared_ptr<CommandLink>& link = links_[address];
+    if (link == nullptr)
+      link = std::make_shared<CommandLink>(threads_, *timers_, clock_, address, cluster);
+    return link;
   }
 
   const SystemClock clock_{};
-  std::unique_ptr<ServerClient> grpc_client_;
+  std::unique_ptr<ServerRpcClient> grpc_client_;
   std::unique_ptr<Executor> timers_;
   IoThreads threads_;
   absl::Mutex mutex_;
-  // One entry for each server that supports command links. The link is null until first used.
   absl::flat_hash_map<std::string, std::shared_ptr<CommandLink>> links_ ABSL_GUARDED_BY(mutex_);
 };
 

@@ -1,5 +1,4 @@
 #include "master/chunks/cluster/locations.h"
-#include "common/protocol.h"
 
 #include <algorithm>
 #include <tuple>
@@ -39,9 +38,7 @@ const ServerState* ChooseBucketReader(const ChunkTable& chunks, const ServerTabl
   };
   const ServerState* best = nullptr;
   for (const ServerState& server : servers.all())
-    if (server.alive && server.protocol >= kProtocolWithArchive &&
-        (!best || rank(server) > rank(*best)))
-      best = &server;
+    if (server.alive && (!best || rank(server) > rank(*best))) best = &server;
   return best;
 }
 

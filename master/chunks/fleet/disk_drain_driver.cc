@@ -33,8 +33,7 @@ v1::DrainResponse StateOf(const ServerState& server, const v1::DiskInfo& disk) {
   if (!server.alive)
     state.set_obstacle("the chunkserver is down");
   else if (state.draining() && !disk.draining())
-    state.set_obstacle(
-        "the chunkserver has not started the drain yet; older versions cannot drain a disk");
+    state.set_obstacle("the chunkserver has not started the drain yet");
   else
     state.set_obstacle(disk.obstacle());
   return state;

@@ -276,14 +276,6 @@ std::vector<v1::ChunkInfo> ChunkManagerImpl::InspectChunks(std::span<const v1::C
   return replica_inspector_.Inspect(chunks);
 }
 
-std::vector<std::string> ChunkManagerImpl::ServersBelowProtocol(uint32_t protocol) const {
-  absl::MutexLock lock(&cluster_.mutex);
-  std::vector<std::string> old;
-  for (const ServerState& server : cluster_.servers.all())
-    if (server.alive && server.protocol < protocol) old.push_back(server.address);
-  return old;
-}
-
 void ChunkManagerImpl::ForceSeal(const v1::ForceSealRequest& request, std::string host,
                                  ForceDone done) {
   absl::MutexLock lock(&cluster_.mutex);

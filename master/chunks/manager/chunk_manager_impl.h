@@ -79,7 +79,6 @@ class ChunkManagerImpl final : public ChunkManager {
   void ForceSeal(const v1::ForceSealRequest& request, std::string host, ForceDone done) override;
   FleetControl& fleet() override { return fleet_; }
   ChunkTiers* tiers() override { return &tier_driver_; }
-  std::vector<std::string> ServersBelowProtocol(uint32_t protocol) const override;
 
  private:
   ChunkManagerImpl(const ChunkManagerOptions& options, MetaLog& log, const SessionTable& sessions,

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
 #include "master/base/problems.h"
@@ -27,7 +26,6 @@ void LinkMonitor::OnHeartbeat(const v1::HeartbeatRequest& request,
   const Duration now = cluster_.Now();
   for (const v1::PeerProbe& probe : request.probes())
     table_.OnProbe(id, ServerId(probe.server_id()), probe.responded(), now);
-  if (cluster_.servers.Find(id)->protocol < kProtocolWithProbes) return;
   for (ServerId peer : table_.TakeProbes(id, now))
     *response.add_probe() = cluster_.servers.AddressOf(peer);
 }

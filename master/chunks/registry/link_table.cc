@@ -14,8 +14,7 @@ constexpr size_t kProbedNeighbours = 4;
 // The interval between probes of a doubtful link. A server runs one probe per peer at a time.
 constexpr Duration kDoubtfulProbeInterval = std::chrono::milliseconds(500);
 constexpr int kFailedProbesToConfirm = 2;
-// Evidence about a link between servers expires unless a probe renews it. A server of an older
-// release does not probe.
+// Evidence about a link between servers expires unless a probe renews it.
 constexpr Duration kPeerEvidenceTtl = std::chrono::seconds(4);
 // A client repeats its report about once a second. The report outlasts a short command, so that the
 // next one on that host need not wait again.

@@ -11,7 +11,6 @@
 #include "common/str_cat.h"
 #include "common/util/failure_domain.h"
 #include "master/chunks/registry/superseded_error.h"
-#include "master/state/rotation_rules.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 #include "master/tables/restore_keys.h"
@@ -78,18 +77,6 @@ absl::Status Registry::Admit(const v1::RegisterRequest& request) const {
                "; start it with the right --master, or with another --data-dir"));
   if (request.generation() > cluster_.options().generation)
     return SupersededError(request.address(), request.generation(), cluster_.options().generation);
-  if (!cluster_.options().leader_announcement.master().empty() &&
-      request.version().current() < kProtocolWithFailover)
-    return MakeError(v1::VERSION_MISMATCH,
-                     StrCat("chunkserver ", request.address(),
-                            ": its version does not support master failover, and this cluster has "
-                            "several masters: upgrade it"));
-  if (request.version().current() < kProtocolWithRotation &&
-      UsesRotation(*cluster_.Snapshot()).value_or(true))
-    return MakeError(
-        v1::VERSION_MISMATCH,
-        StrCat("chunkserver ", request.address(),
-               ": its version does not support rotation, which this cluster uses: upgrade it"));
   if (request.server_id() != 0 && request.server_id() < servers_end_ &&
       !IsMember(request.server_id()))
     return MakeError(v1::WRONG_SERVER,
@@ -106,7 +93,7 @@ bool Registry::IsMember(uint64_t server_id) const {
 
 absl::Status Registry::CheckHistory(const v1::RegisterRequest& request) {
   APPENDFS_RETURN_IF_ERROR(rollback_.CheckServer(request.address(), request.position()));
-  // Chunkservers before wire version 8 present no position. Their numbers reveal some rollbacks.
+  // A server's position may be behind or lost. Its numbers still reveal some rollbacks.
   if (request.highest_handle() >= handle_allocator_.end() && request.highest_handle() != 0)
     return MakeError(
         v1::INVALID,
@@ -249,7 +236,7 @@ v1::RegisterResponse Registry::CompleteRegistration(ServerId id,
     cluster_.EmitServerEvent("server-back", ClusterEvent::Level::kInfo, id, "is back");
   else if (registration.restarted)
     cluster_.EmitServerEvent("server-restarted", ClusterEvent::Level::kInfo, id, "has restarted");
-  cluster_.Reconnect(id, request.address(), request.version().current(), registration.restarted);
+  cluster_.Reconnect(id, request.address(), registration.restarted);
   monitors_.links.OnRegistered(id);
   Unconfirm(id, registration);
   recovery_driver_.OnServerUp(id, registration.restarted);

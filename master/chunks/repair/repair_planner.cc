@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/protocol.h"
 #include "common/util/backoff.h"
 #include "master/chunks/cluster/chunk_summary.h"
 #include "master/chunks/cluster/placement.h"
@@ -30,8 +29,7 @@ std::vector<ServerId> SalvageTargets(const ReplicaCounts& counts) {
   std::vector<ServerId> targets;
   if (!counts.sources.empty() || counts.live.size() < 2) return targets;
   for (const ReplicaCounts::Live& at : counts.live)
-    if (at.damaged() && at.server->protocol >= kProtocolWithProbes)
-      targets.push_back(at.server->id);
+    if (at.damaged()) targets.push_back(at.server->id);
   return targets;
 }
 

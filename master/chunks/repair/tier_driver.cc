@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/chunks/cluster/chunk_summary.h"
 #include "master/chunks/cluster/copyset_placement.h"
@@ -60,15 +59,8 @@ bool TierDriver::AllHaveReplicas() const {
   return true;
 }
 
-absl::StatusOr<ChunkTiers::Target> TierDriver::ChooseAmong(std::vector<ServerId> servers,
-                                                           uint64_t number) const {
-  const ServerState& first = *cluster_.servers.Find(servers.front());
-  std::erase_if(servers, [this](ServerId id) CLUSTER_LOCKED {
-    return cluster_.servers.Find(id)->protocol < kProtocolWithArchive;
-  });
-  if (servers.empty())
-    return MakeError(v1::VERSION_MISMATCH,
-                     StrCat(Describe(first), " does not support the archive: upgrade it"));
+ChunkTiers::Target TierDriver::ChooseAmong(const std::vector<ServerId>& servers,
+                                           uint64_t number) const {
   const ServerState& server = *cluster_.servers.Find(servers[number % servers.size()]);
   Target target{server.address, cluster_.origin()};
   target.origin.set_server_id(server.id.value());
@@ -88,7 +80,7 @@ absl::StatusOr<ChunkTiers::Target> TierDriver::ChooseUploader(const v1::Chunk& c
     servers = ReplicaCounts(*sealed, cluster_.servers, {}, cluster_.Now()).sources;
   }
   if (!servers.empty())
-    return ChooseAmong(std::move(servers), chunk.handle() + static_cast<uint64_t>(attempt));
+    return ChooseAmong(servers, chunk.handle() + static_cast<uint64_t>(attempt));
   return MakeError(
       v1::NOT_READY,
       "the chunk is being recovered or has no live replica: see 'appendfs admin status'");
@@ -107,7 +99,7 @@ absl::StatusOr<ChunkTiers::Target> TierDriver::ChooseRecallTarget(const v1::Chun
           StrCat(
               Describe(server),
               " has less than a tenth of its space free: add capacity, or shorten --cold-after"));
-  return ChooseAmong(std::move(placement.members), chunk.handle());
+  return ChooseAmong(placement.members, chunk.handle());
 }
 
 absl::StatusOr<ChunkTiers::Target> TierDriver::ChooseReader(const v1::Chunk& chunk,
@@ -120,7 +112,7 @@ absl::StatusOr<ChunkTiers::Target> TierDriver::ChooseReader(const v1::Chunk& chu
   for (const ServerState& server : cluster_.servers.all())
     if (server.alive) servers.push_back(server.id);
   if (servers.empty()) return MakeError(v1::NOT_READY, "no chunkserver is running");
-  return ChooseAmong(std::move(servers), chunk.handle() + static_cast<uint64_t>(attempt));
+  return ChooseAmong(servers, chunk.handle() + static_cast<uint64_t>(attempt));
 }
 
 bool TierDriver::IsBucketReader(const v1::Chunk& chunk, ServerId server) const {

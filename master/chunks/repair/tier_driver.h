@@ -28,9 +28,8 @@ class TierDriver final : public ChunkTiers {
   void SealParked(ChunkHandle handle) override;
 
  private:
-  // Returns one of the servers that support the archive, chosen by `number`.
-  absl::StatusOr<Target> ChooseAmong(std::vector<ServerId> servers,
-                                     uint64_t number) const CLUSTER_LOCKED;
+  // Returns one of the servers, chosen by `number`.
+  Target ChooseAmong(const std::vector<ServerId>& servers, uint64_t number) const CLUSTER_LOCKED;
 
   ClusterState& cluster_;
   RepairPlanner& repair_;

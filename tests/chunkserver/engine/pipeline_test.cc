@@ -30,8 +30,8 @@ class PipelineTest : public testing::Test {
   };
 
   // Creates the chunk, and connects the links with a batch of one byte.
-  void Start(int older_server = 0) {
-    cluster_.EnableForwarding(older_server);
+  void Start(int connecting_server = 0) {
+    cluster_.EnableForwarding(connecting_server);
     cluster_.CreateEverywhere();
     stream_ = cluster_.engine(1).AddClient(client_);
     Append(1);
@@ -154,15 +154,15 @@ TEST_F(PipelineTest, SecondHopIsCut_NoPauseAndTheLastReplicaCatchesUp) {
   EXPECT_TRUE(Lagging().empty());
 }
 
-TEST_F(PipelineTest, OlderServerInTheMiddle_GetsEveryBatchDirectly) {
-  Start(/*older_server=*/2);
+TEST_F(PipelineTest, ConnectingServerInTheMiddle_GetsEveryBatchDirectly) {
+  Start(/*connecting_server=*/2);
   Append(kLarge);
   EXPECT_EQ(cluster_.SentBytes(1, 3), content_.size());
   EXPECT_EQ(cluster_.SentBytes(2, 3), 0u);
 }
 
-TEST_F(PipelineTest, OlderServerAtTheEnd_GetsEveryBatchDirectly) {
-  Start(/*older_server=*/3);
+TEST_F(PipelineTest, ConnectingServerAtTheEnd_GetsEveryBatchDirectly) {
+  Start(/*connecting_server=*/3);
   Append(kLarge);
   EXPECT_EQ(cluster_.SentBytes(1, 3), content_.size());
   EXPECT_EQ(cluster_.SentBytes(2, 3), 0u);

@@ -58,10 +58,10 @@ class TestCluster {
   // Drops all further messages from server `from` to server `to`.
   void Cut(int from, int to) { cut_.insert({ServerId(from), ServerId(to)}); }
 
-  // Makes the servers advertise pipelined replication, except for `older`.
-  void EnableForwarding(int older = 0) {
+  // Lets links count as established, as pipelined replication needs, but not those to `except`.
+  void EnableForwarding(int except = 0) {
     for (const auto& node : nodes_)
-      if (node->id != ServerId(older)) forwarding_.insert(node->id);
+      if (node->id != ServerId(except)) forwarding_.insert(node->id);
   }
   // Returns the payload bytes that server `from` has queued for server `to`.
   uint64_t SentBytes(int from, int to) { return sent_bytes_[{ServerId(from), ServerId(to)}]; }
@@ -163,7 +163,7 @@ class TestCluster {
       cluster_.sent_bytes_[{from_, to_}] += ready.payload.size();
       ready_.push_back(ready);
     }
-    bool supports_forwarding() const override {
+    bool is_established() const override {
       return connected_ && cluster_.forwarding_.contains(to_);
     }
     void Queue(const Commit& commit) override { commits_.push_back(commit); }

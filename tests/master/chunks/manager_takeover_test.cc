@@ -59,29 +59,6 @@ TEST_F(ManagerTakeoverTest, ServerThatIsDown_IsNotWaitedForLong) {
   EXPECT_LT(time_.Monotonic() - began, milliseconds(400));
 }
 
-TEST_F(ManagerTakeoverTest, ServerWithoutFailoverSupport_IsRefusedByReplicatedMaster) {
-  StartCluster(3);
-  const auto join = [this](uint32_t protocol) {
-    v1::RegisterRequest request;
-    request.mutable_version()->set_lowest(1);
-    request.mutable_version()->set_current(protocol);
-    request.set_address("old:9500");
-    request.set_start_id(7);
-    absl::Status status = MakeError(v1::TIMED_OUT, "no answer");
-    manager_->Register(request, [&](const absl::StatusOr<v1::RegisterResponse>& response) {
-      status = response.status();
-    });
-    time_.RunFor(milliseconds(10));
-    return status;
-  };
-  EXPECT_TRUE(join(kProtocolWithFailover - 1).ok());
-  TakeOver();
-  const absl::Status refused = join(kProtocolWithFailover - 1);
-  EXPECT_TRUE(HasReason(refused, v1::VERSION_MISMATCH)) << refused;
-  EXPECT_NE(refused.message().find("upgrade"), std::string::npos) << refused;
-  EXPECT_TRUE(join(kProtocolWithFailover).ok());
-}
-
 TEST_F(ManagerTakeoverTest, Garbage_IsNotDeletedWithoutLeaderLease) {
   StartCluster(3);
   const v1::Chunk chunk = MakeSealed("f");

@@ -15,7 +15,6 @@
 #include "common/rpc/server.h"
 #include "common/str_cat.h"
 #include "master/chunks/cluster/server_client.h"
-#include "proto/chunkserver.grpc.pb.h"
 #include "proto/presence.grpc.pb.h"
 #include "tests/common/fake_dns.h"
 #include "tests/common/link/link_server.h"
@@ -51,7 +50,7 @@ class ServerClientTest : public testing::Test {
 
   FakePresence service_;
   std::unique_ptr<RpcServer> server_ = *RpcServer::Start("127.0.0.1:0", {&service_});
-  std::unique_ptr<ServerClient> client_ = MakeGrpcServerClient();
+  std::unique_ptr<ServerRpcClient> client_ = MakeGrpcServerClient();
 };
 
 TEST_F(ServerClientTest, HangingDnsLookups_DoNotBlockOtherServers) {
@@ -113,16 +112,18 @@ TEST_F(ServerClientTest, CallbackReleasesTheLastChannel_DoesNotCrash) {
   client_ = nullptr;
 }
 
-// The server side of a command link. It responds only if `answers` is true.
+// The server side of a command link. It responds only if `answers` is true. With `ends`, the first
+// command ends the link, as the server's exit would.
 class FakeCommandStream final : public ServerStream<v1::CommandAnswer> {
  public:
-  FakeCommandStream(std::shared_ptr<FrameLink> link, bool answers)
-      : ServerStream(std::move(link)), answers_(answers) {}
+  FakeCommandStream(std::shared_ptr<FrameLink> link, bool answers, bool ends = false)
+      : ServerStream(std::move(link)), answers_(answers), ends_(ends) {}
 
  private:
   absl::Status OnHello(const FrameParser::Frame&) override { return absl::OkStatus(); }
   absl::Status OnMessage(const FrameParser::Frame& frame) override {
     APPENDFS_ASSIGN_OR_RETURN(const auto call, ParseHeader<v1::CommandCall>(frame));
+    if (ends_) return MakeError(v1::SHUTTING_DOWN, "the server exits");
     if (!answers_) return absl::OkStatus();
     replies().AddSeparate([&](auto& parcel) {
       parcel.header.set_id(call.id());
@@ -133,17 +134,7 @@ class FakeCommandStream final : public ServerStream<v1::CommandAnswer> {
   }
   void OnEnded() override {}
 
-  const bool answers_;
-};
-class FakeControl final : public v1::ChunkControl::CallbackService {
-  grpc::ServerUnaryReactor* CreateChunks(grpc::CallbackServerContext* context,
-                                         const v1::CreateChunksRequest* request,
-                                         v1::CreateChunksResponse* response) override {
-    for (int i = 0; i < request->items_size(); ++i) response->add_items();
-    grpc::ServerUnaryReactor* reactor = context->DefaultReactor();
-    reactor->Finish(grpc::Status::OK);
-    return reactor;
-  }
+  const bool answers_, ends_;
 };
 
 class CommandsTest : public testing::Test {
@@ -169,10 +160,9 @@ class CommandsTest : public testing::Test {
   std::unique_ptr<ServerClient> client_ = MakeServerClient();
 };
 
-TEST_F(CommandsTest, ServerOfThisRelease_GetsThemOverALink) {
+TEST_F(CommandsTest, Commands_AreSentOverALink) {
   LinkServer server(
       [](const auto& link) { return std::make_shared<FakeCommandStream>(link, true); });
-  client_->SetProtocol(server.address(), 7);
   for (int i = 0; i < 2; ++i) {
     const absl::StatusOr<int> items = Create(server.address());
     ASSERT_TRUE(items.ok()) << items.status();
@@ -181,38 +171,25 @@ TEST_F(CommandsTest, ServerOfThisRelease_GetsThemOverALink) {
 }
 
 TEST_F(CommandsTest, ServerThatRegistersAgain_IsResolvedAgain) {
-  LinkServer server(
-      [](const auto& link) { return std::make_shared<FakeCommandStream>(link, true); });
+  std::atomic<bool> has_restarted = false;
+  LinkServer server([&](const auto& link) {
+    return std::make_shared<FakeCommandStream>(link, true, /*ends=*/!has_restarted);
+  });
   const std::string numeric = server.address();
   const std::string address = "replaced.test" + numeric.substr(numeric.rfind(':'));
   auto lookups = std::make_shared<std::atomic<int>>(0);
   FakeDns::Set("replaced.test", {"127.0.0.1", [lookups] { ++*lookups; }});
-  client_->SetProtocol(address, 7);
-  ASSERT_TRUE(Create(address).ok());
-  client_->SetProtocol(address, 6);  // ends the link, as the server's exit would
+  ASSERT_FALSE(Create(address).ok());
 
+  has_restarted = true;
   client_->Reconnect(address);
-  client_->SetProtocol(address, 7);
   ASSERT_TRUE(Create(address).ok());
   EXPECT_EQ(*lookups, 2);
-}
-
-TEST_F(CommandsTest, ServerThatWentBackToTheReleaseBefore_GetsThemByGrpc) {
-  FakeControl service;
-  const std::unique_ptr<RpcServer> server = *RpcServer::Start("127.0.0.1:0", {&service});
-  const std::string address = StrCat("127.0.0.1:", server->port());
-  client_->SetProtocol(address, 7);
-  client_->SetProtocol(address, 6);
-  const absl::StatusOr<int> items = Create(address);
-  ASSERT_TRUE(items.ok()) << items.status();
-  EXPECT_EQ(*items, 1);
-  client_ = nullptr;  // destroy it before the server
 }
 
 TEST_F(CommandsTest, UnresponsiveServer_TimesOut_AndDestructionCancelsCalls) {
   LinkServer server(
       [](const auto& link) { return std::make_shared<FakeCommandStream>(link, false); });
-  client_->SetProtocol(server.address(), 7);
   EXPECT_EQ(ReasonOf(Create(server.address(), std::chrono::milliseconds(50)).status()),
             v1::TIMED_OUT);
   bool answered = false;

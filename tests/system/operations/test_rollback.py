@@ -101,28 +101,33 @@ def test_backup_of_a_halted_master_is_the_way_out(make_cluster, tmp_path):
 
 @pytest.mark.slow
 def test_undetected_rollback_ends_in_quarantine(make_cluster, tmp_path):
-    # Processes that speak wire version 7 exchange no positions.
-    cluster = make_cluster(mounts=0, closed=False, settings={"APPENDFS_PROTOCOL": "1-7"})
+    cluster = make_cluster(mounts=0, closed=False)
     cluster.cli("append", "/before", input="before\n")
     take_snapshot(cluster, tmp_path / "old")
     cluster.cli("append", "/after", input="after\n")
 
+    def switch_undetected(keep_in, snapshot):
+        cluster.lose_power("cs1", "cs2", "cs3")
+        for directory in directories(cluster, "chunkserver"):
+            (directory / "position").unlink(missing_ok=True)
+        switch(cluster, keep_in, snapshot)
+
     def quarantined_bytes():
         return cluster.admin_status()["quarantined_bytes"]
 
-    switch(cluster, tmp_path / "new", tmp_path / "old")
+    switch_undetected(tmp_path / "new", tmp_path / "old")
     wait_until(lambda: quarantined_bytes() >= 2 * len("after\n"))
     assert "in quarantine" in cluster.cli("admin", "status", check=False).stdout
     assert events(cluster, "--kind", "replicas-quarantined")[-1]["level"] == "warning"
 
-    switch(cluster, tmp_path / "old", tmp_path / "new")
+    switch_undetected(tmp_path / "old", tmp_path / "new")
     # Before all servers are back, the append would get a new chunk, whose handle reveals the next
     # rollback.
     cluster.wait_healthy()
     cluster.cli("append", "/after", input="again\n")
     assert cluster.cli("cat", "/after").stdout == "after\nagain\n"
 
-    switch(cluster, tmp_path / "new", tmp_path / "old")
+    switch_undetected(tmp_path / "new", tmp_path / "old")
     wait_until(quarantined_bytes)
     cluster.cli("admin", "config", "set", "quarantine-keep", "0s")
     wait_until(lambda: [one["chunks"] for one in cluster.json("admin", "servers")] == [1, 1, 1])
