@@ -33,8 +33,7 @@ absl::Status NewerFormat(const std::string& path, uint64_t format, uint32_t know
 
 std::string EncodeIdentity(const IdentityFile& file) {
   const StoreIdentity& identity = file.identity;
-  const uint32_t format = layout::kFormat + (identity.is_closed ? layout::kFormatIfClosed : 0) +
-                          (file.has_compressed ? layout::kFormatIfCompressed : 0);
+  const uint32_t format = layout::kFormat + (identity.is_closed ? layout::kFormatIfClosed : 0);
   std::string text = absl::StrFormat(
       "%s\nformat %u\njournal %016x\ncluster %s\nserver %u\n", ToAbsl(kIdentityTitle), format,
       file.journal_id,
@@ -69,7 +68,6 @@ absl::StatusOr<IdentityFile> DecodeIdentity(std::string_view content, const std:
   if (cluster != kNoCluster) file.identity.cluster_uuid = cluster;
   file.identity.server = ServerId(server);
   file.identity.is_closed = (format - layout::kFormat) & layout::kFormatIfClosed;
-  file.has_compressed = (format - layout::kFormat) & layout::kFormatIfCompressed;
   const size_t masters = content.find("\nmasters ", checksummed_bytes);
   if (masters == std::string_view::npos) return file;
   std::string key_masters;

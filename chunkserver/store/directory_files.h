@@ -16,9 +16,6 @@ namespace appendfs {
 
 struct IdentityFile {
   uint64_t journal_id = 0;
-  // Set once the directory has held a compressed chunk. Versions without compression support then
-  // refuse to open it.
-  bool has_compressed = false;
   StoreIdentity identity;
 };
 std::string EncodeIdentity(const IdentityFile& file);

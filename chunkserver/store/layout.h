@@ -33,14 +33,13 @@ namespace appendfs::layout {
 // identity (one line each, in this order; each crc32c covers all bytes before it)
 //
 //   appendfs-chunkserver
-//   format 1                       locks out older versions: 2 is in a closed cluster,
-//                                  3 has compressed chunks, 4 is both
+//   format 1                       2 in a closed cluster. Releases up to 0.6.0 wrote 3 and 4
+//                                  instead, once there were compressed chunks
 //   journal 9f3c…                  16 hex digits, chosen at random when the directory is created
 //   cluster 2b1e…                  uuid, or "-" before the first registration
 //   server 3                       0 before the first registration
 //   crc32c 89abcdef
-//   masters 2 01234567             highest master generation seen, and crc32c; 0 if missing.
-//                                  Versions without generations ignore this line
+//   masters 2 01234567             highest master generation seen, and crc32c; 0 if missing
 //
 // Journal segment: groups one after the other, each on a 512-byte boundary, so
 // that no later write touches a sector that is durable already.
@@ -142,9 +141,8 @@ namespace appendfs::layout {
 //   (see proto/position.proto for the fields)
 
 inline constexpr uint32_t kFormat = 1;
-// Offsets added to the format number of the `identity` file in a closed cluster, and once the
-// directory has compressed chunks.
-inline constexpr uint32_t kFormatIfClosed = 1, kFormatIfCompressed = 2;
+// Added to the format number of the `identity` file in a closed cluster.
+inline constexpr uint32_t kFormatIfClosed = 1;
 inline constexpr uint32_t kHighestIdentityFormat = 4;
 inline constexpr uint32_t kCompressedFormat = 2;  // sidecar format of a compressed replica
 inline constexpr uint64_t kBlockBytes = 64 << 10;

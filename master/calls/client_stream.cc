@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "common/expected_cluster.h"
-#include "common/log_chain.h"
 #include "common/protocol.h"
 #include "common/str_cat.h"
 #include "master/activity/activity_monitor.h"

@@ -20,7 +20,6 @@ absl::StatusOr<CompressedFileInstaller::Compressible> CompressedFileInstaller::B
                                                     : " is not sealed: it may still grow"));
     found = {replica, replica->checksums()};
   }
-  APPENDFS_RETURN_IF_ERROR(store_.FailUnlessFull(identity_.MarkHasCompressed()));
   return found;
 }
 

@@ -6,7 +6,6 @@
 
 #include "chunkserver/store/block_checksums.h"
 #include "chunkserver/store/core/file_syncer.h"
-#include "chunkserver/store/core/identity_file_writer.h"
 #include "chunkserver/store/core/store_state.h"
 
 namespace appendfs {
@@ -18,8 +17,7 @@ namespace appendfs {
 // point. If a crash leaves the other file behind, it is removed at the next start.
 class CompressedFileInstaller {
  public:
-  CompressedFileInstaller(StoreState& store, FileSyncer& syncer, IdentityFileWriter& identity)
-      : store_(store), syncer_(syncer), identity_(identity) {}
+  CompressedFileInstaller(StoreState& store, FileSyncer& syncer) : store_(store), syncer_(syncer) {}
 
   struct Compressible {
     // Identifies the replica, to detect a replacement. The pointer is never dereferenced.
@@ -33,7 +31,6 @@ class CompressedFileInstaller {
  private:
   StoreState& store_;
   FileSyncer& syncer_;
-  IdentityFileWriter& identity_;
 };
 
 }  // namespace appendfs

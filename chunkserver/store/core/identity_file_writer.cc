@@ -8,7 +8,12 @@
 namespace appendfs {
 
 absl::Status IdentityFileWriter::Set(const StoreIdentity& identity) {
-  return Change([&](IdentityFile& file) -> absl::StatusOr<bool> {
+  IdentityFile file;
+  {
+    absl::MutexLock lock(&store_.mutex);
+    const auto free = [this]() STORE_LOCKED { return !is_changing_; };
+    store_.mutex.Await(absl::Condition(&free));
+    file = store_.identity;
     const StoreIdentity known = file.identity;
     if (!known.cluster_uuid.empty() && known.cluster_uuid != identity.cluster_uuid)
       return MakeError(v1::WRONG_CLUSTER,
@@ -19,27 +24,9 @@ absl::Status IdentityFileWriter::Set(const StoreIdentity& identity) {
                                                 known.server, ", not ", identity.server));
     if (known.server && !known.cluster_uuid.empty() && identity.generation <= known.generation &&
         identity.is_closed == known.is_closed)
-      return false;
+      return absl::OkStatus();
     file.identity = identity;
     file.identity.generation = std::max(identity.generation, known.generation);
-    return true;
-  });
-}
-
-absl::Status IdentityFileWriter::MarkHasCompressed() {
-  return Change([](IdentityFile& file) { return !std::exchange(file.has_compressed, true); });
-}
-
-absl::Status IdentityFileWriter::Change(
-    absl::FunctionRef<absl::StatusOr<bool>(IdentityFile&)> change) {
-  IdentityFile file;
-  {
-    absl::MutexLock lock(&store_.mutex);
-    const auto free = [this]() STORE_LOCKED { return !is_changing_; };
-    store_.mutex.Await(absl::Condition(&free));
-    file = store_.identity;
-    APPENDFS_ASSIGN_OR_RETURN(const bool changes, change(file));
-    if (!changes) return absl::OkStatus();
     is_changing_ = true;
   }
   absl::Status status = store_.CheckIsOurs();

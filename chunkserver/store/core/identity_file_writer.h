@@ -1,6 +1,5 @@
 #pragma once
 
-#include "absl/functional/function_ref.h"
 #include "chunkserver/store/core/store_state.h"
 
 namespace appendfs {
@@ -13,15 +12,8 @@ class IdentityFileWriter {
 
   // Stores the server's identity in the file; see ChunkStore::SetIdentity.
   absl::Status Set(const StoreIdentity& identity);
-  // Records that the directory has compressed chunks, so that versions without compression support
-  // refuse to open it.
-  absl::Status MarkHasCompressed();
 
  private:
-  // Calls `change` on a copy of the file's contents and writes the result. `change` returns false
-  // if no write is needed.
-  absl::Status Change(absl::FunctionRef<absl::StatusOr<bool>(IdentityFile&)> change);
-
   StoreState& store_;
   bool is_changing_ ABSL_GUARDED_BY(store_.mutex) = false;
 };

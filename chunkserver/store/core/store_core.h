@@ -212,7 +212,7 @@ class StoreCore {
         checkpointer_(store_, syncer_, deleter_),
         import_installer_(store_, syncer_, deleter_),
         identity_writer_(store_),
-        compressed_installer_(store_, syncer_, identity_writer_) {}
+        compressed_installer_(store_, syncer_) {}
 
   StoreState store_;
   FileSyncer syncer_;

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "absl/strings/str_format.h"
 #include "chunkserver/store/block_checksums.h"
 #include "chunkserver/store/directory_files.h"
 #include "chunkserver/store/journal/apply_plan.h"
@@ -47,8 +48,7 @@ TEST(Identity, Encode_DecodesToTheSame) {
   EXPECT_FALSE(DecodeIdentity(broken, "f").ok());
 }
 
-// Versions without closed clusters read the first two lines and refuse any format above 1.
-TEST(Identity, ClosedCluster_HasAFormatThatOlderReleasesRefuse) {
+TEST(Identity, ClosedCluster_IsStoredInTheFormatNumber) {
   IdentityFile file{.journal_id = 0xabcdef, .identity = {"uuid", ServerId(7)}};
   EXPECT_TRUE(EncodeIdentity(file).starts_with("appendfs-chunkserver\nformat 1\n"));
   EXPECT_FALSE(DecodeIdentity(EncodeIdentity(file), "f")->identity.is_closed);
@@ -57,9 +57,18 @@ TEST(Identity, ClosedCluster_HasAFormatThatOlderReleasesRefuse) {
   EXPECT_TRUE(DecodeIdentity(EncodeIdentity(file), "f")->identity.is_closed);
 }
 
-// Versions without generations read up to the first checksum, and compare it with the bytes before
-// the last "crc32c".
-TEST(Identity, Generation_IsStoredAfterWhatOlderReleasesRead) {
+// Releases up to 0.6.0 added 2 to the format of a directory with compressed chunks.
+TEST(Identity, FormatsOfCompressedDirectories_AreRead) {
+  for (const int format : {3, 4}) {
+    std::string text = absl::StrFormat(
+        "appendfs-chunkserver\nformat %d\njournal 0000000000abcdef\ncluster uuid\nserver 7\n",
+        format);
+    text = absl::StrFormat("%scrc32c %08x\n", text, Crc32c(text));
+    EXPECT_EQ(DecodeIdentity(text, "f").value().identity.is_closed, format == 4);
+  }
+}
+
+TEST(Identity, Generation_IsAnOptionalLineWithItsOwnChecksum) {
   IdentityFile file{.journal_id = 0xabcdef, .identity = {"uuid", ServerId(7)}};
   const std::string without = EncodeIdentity(file);
   file.identity.generation = 12;

@@ -202,23 +202,6 @@ TEST_F(StoreCompressionTest, MissingOrShort_IsDamage_AndAnImportRepairsIt) {
   EXPECT_TRUE(Fetch(kA) == lines_);
 }
 
-TEST_F(StoreCompressionTest, Directory_IsRefusedByOlderReleases) {
-  const auto format = [this] {
-    const std::string identity = *ReadWholeFile(fs_, layout::IdentityPath(kDirectory));
-    return identity.substr(identity.find("format "), 8);
-  };
-  MakeSealed(kA, lines_);
-  EXPECT_EQ(format(), "format 1");
-  ASSERT_TRUE(Compress(kA, lines_).ok());
-  EXPECT_EQ(format(), "format 3");
-  ASSERT_TRUE(core_->SetIdentity({"uuid", ServerId(3), 0, /*is_closed=*/true}).ok());
-  EXPECT_EQ(format(), "format 4");
-  Reopen();
-  EXPECT_TRUE(core_->identity().is_closed);
-  ASSERT_TRUE(core_->SetIdentity({"uuid", ServerId(3), 1, /*is_closed=*/false}).ok());
-  EXPECT_EQ(format(), "format 3");
-}
-
 TEST_F(StoreCompressionTest, Frames_AreReadIndividuallyWithTheirWordTable) {
   MakeSealed(kA, lines_);
   EXPECT_EQ(core_->OpenFrames(kA), nullptr);

@@ -53,10 +53,12 @@ class GuestLimitsTest : public GuestFixture {
     op.mutable_make_node()->set_unfinished(true);
     return Propose(op).make_node().entry().attributes().inode();
   }
-  std::string Shown(Reason reason, const std::string& message, const std::string& path = "") {
+  std::string Shown(Reason reason, const std::string& message, const std::string& path = "",
+                    v1::Error::Detail detail = v1::Error::DETAIL_UNSPECIFIED) {
     v1::MasterAnswer answer;
     const absl::Status error = MakeError(reason, message);
     *answer.mutable_error() = ToProto(path.empty() ? error : WithPath(path, error));
+    answer.mutable_error()->set_detail(detail);
     authorizer_->FilterResponse({.guest = guest_.identity, .client = client_}, answer);
     EXPECT_EQ(answer.error().reason(), reason);
     for (const std::string& shown : answer.error().paths()) EXPECT_FALSE(shown.starts_with("/web"));
@@ -128,7 +130,8 @@ TEST_F(GuestLimitsTest, Refusal_NamesOnlyPathsBelowTheGuestsRoot) {
   EXPECT_THAT(Shown(v1::NOT_PERMITTED, "'/web/eu/web7/a' stays: 'retain /web/eu/web7/a off'",
                     "/web/eu/web7/a"),
               Not(HasSubstr("web")));
-  EXPECT_THAT(Shown(v1::NOT_PERMITTED, StrCat("'a' ", kOpenFileRefusal, ", and '/other' keeps")),
+  EXPECT_THAT(Shown(v1::NOT_PERMITTED, StrCat("'a' ", kOpenFileRefusal, ", and '/other' keeps"), "",
+                    v1::Error::OPEN_FILE),
               AllOf(HasSubstr(std::string(kOpenFileRefusal)), Not(HasSubstr("other"))));
   EXPECT_THAT(Shown(v1::NOT_PERMITTED, "'/web/eu/web7'/x' keeps", "/web/eu/web7'/x"),
               Not(HasSubstr("/")))

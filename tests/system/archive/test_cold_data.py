@@ -11,12 +11,11 @@ import pytest
 
 from archive.buckets import MINIO, FakeBucket, Minio, rebuild_files, write_archive_file
 from archive.sites import MakeCluster, archive_of, await_no_replicas, await_tier, start_site
-from cluster import EMULATING_APPENDFS, environment
 from harness.guests import guest
 from harness.logs import append_synced
 from lines import make_line
 from operations.scrape import get
-from tools import fails_with, run, wait_until
+from tools import fails_with, wait_until
 
 OLDER = b"".join(make_line("older", number) for number in range(30_000))
 NEWER = b"".join(make_line("newer", number) for number in range(10_000))

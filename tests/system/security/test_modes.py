@@ -104,10 +104,9 @@ class User:
 
     home: Path
     variables: dict[str, str]
-    program: Path = APPENDFS
 
     def cli(self, line: str, check: bool = True) -> "subprocess.CompletedProcess[str]":
-        return run(self.program, *shlex.split(line), check=check, user=UID, group=UID,
+        return run(APPENDFS, *shlex.split(line), check=check, user=UID, group=UID,
                    extra_groups=[], cwd=self.home, env=self.variables, input="line\n")
 
 
