@@ -9,12 +9,10 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/synchronization/notification.h"
 #include "absl/time/clock.h"
 #include "common/os/listen_sockets.h"
-#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "common/util/adaptive_timeout.h"
 #include "common/util/address_list.h"

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "common/planted.h"
-#include "common/protocol.h"
 #include "common/str_cat.h"
 #include "common/util/failure_domain.h"
 #include "master/chunks/registry/superseded_error.h"

@@ -145,14 +145,11 @@ absl::Status ApplyRotate(const v1::RotateOp& request, Operation& operation) {
   PutInode(tables, successor);
   PutNumber(tables, layout::LogKey(log), successor.attributes().inode());
 
-  // The spools of older clients still ask the first file of a log for the outcomes of their
-  // batches.
-  if (IsSuccessor(file.attributes())) {
-    file.clear_memory();
-    if (parked) {
-      parked->clear_memory();
-      PutChunk(tables, *parked);
-    }
+  // Clients ask only the current file of a log for the outcomes of their batches.
+  file.clear_memory();
+  if (parked) {
+    parked->clear_memory();
+    PutChunk(tables, *parked);
   }
   file.set_sealed(true);
   file.mutable_attributes()->set_log_id(log.value());
