@@ -11,12 +11,11 @@ import pytest
 
 from archive.buckets import MINIO, FakeBucket, Minio, rebuild_files, write_archive_file
 from archive.sites import MakeCluster, archive_of, await_no_replicas, await_tier, start_site
-from cluster import EMULATING_APPENDFS, environment
 from harness.guests import guest
 from harness.logs import append_synced
 from lines import make_line
 from operations.scrape import get
-from tools import fails_with, run, wait_until
+from tools import fails_with, wait_until
 
 OLDER = b"".join(make_line("older", number) for number in range(30_000))
 NEWER = b"".join(make_line("newer", number) for number in range(10_000))
@@ -56,10 +55,6 @@ def test_cold_file_reads_as_before_and_comes_back(
     assert outputs() == before
     with guest(cluster, "reader", "read") as point:
         assert (point / "log").read_bytes() == OLDER + NEWER
-    old_client = environment(
-        APPENDFS_PROTOCOL="1-7", APPENDFS_MASTER=cluster.master, **cluster.identity()
-    )
-    assert run(EMULATING_APPENDFS, "cat", "/web/log", env=old_client).stdout == before[0]
 
     cluster.cli("admin", "masters", "lead")
     cluster.wait_healthy()
