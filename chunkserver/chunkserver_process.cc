@@ -128,8 +128,8 @@ ParkPolicy ParkPolicyOf(const ChunkserverOptions& options, Duration park_after, 
 // Returns a function that reads the join file, and returns its token if the file has changed.
 std::function<std::optional<JoinToken>()> WatchJoinFile(FileSystem& files,
                                                         const std::string& path) {
-  return [&files, path, last = ReadInputFile(files, path).value_or("")]() mutable {
-    const std::string text = ReadInputFile(files, path).value_or("");
+  return [&files, path, last = ReadInputFile(files, path)]() mutable {
+    const absl::StatusOr<std::string> text = ReadInputFile(files, path);
     if (std::exchange(last, text) == text) return std::optional<JoinToken>();
     absl::StatusOr<std::optional<JoinToken>> token = LoadJoinToken(files, path);
     LOG_IF(WARNING, !token.ok()) << path << ": " << token.status().message();

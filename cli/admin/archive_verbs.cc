@@ -150,13 +150,13 @@ absl::StatusOr<ExitCode> CallAndPrintArchive(const MasterAdminClient& master, Ou
     if (status.has_usage())
       output.out << DescribeArchiveUsage(status.usage()) << "; "
                  << Counted(status.usage().objects(), "object") << " of "
-                 << BytesWithUnit(status.usage().object_bytes()) << "\n";
+                 << BytesToString(status.usage().object_bytes()) << "\n";
     const v1::ArchiveTraffic& daily = status.daily_traffic();
     if (status.has_daily_traffic())
       output.out << "per day, from the last " << DurationToString(status.traffic_seconds() * 1000)
                  << ": " << daily.write_requests() << " PUT and LIST requests, "
-                 << daily.read_requests() << " GET requests, " << BytesWithUnit(daily.sent_bytes())
-                 << " sent, " << BytesWithUnit(daily.received_bytes()) << " received\n"
+                 << daily.read_requests() << " GET requests, " << BytesToString(daily.sent_bytes())
+                 << " sent, " << BytesToString(daily.received_bytes()) << " received\n"
                  << (status.compared_ns() == 0
                          ? "this leader has not compared the bucket with the metadata yet"
                          : StrCat("compared with the metadata at ",
@@ -323,13 +323,13 @@ std::string DescribeLifecycle(const v1::ArchiveStatus& status) {
 }
 
 std::string DescribeArchiveUsage(const v1::ArchiveUsage& usage) {
-  std::string text = StrCat(BytesWithUnit(usage.local_bytes()), " only local, ",
-                            BytesWithUnit(usage.archived_bytes()), " archived, ",
-                            BytesWithUnit(usage.cold_bytes()), " cold");
+  std::string text = StrCat(BytesToString(usage.local_bytes()), " only local, ",
+                            BytesToString(usage.archived_bytes()), " archived, ",
+                            BytesToString(usage.cold_bytes()), " cold");
   if (usage.pending_bytes() > 0)
-    text += StrCat(", ", BytesWithUnit(usage.pending_bytes()), " to upload");
+    text += StrCat(", ", BytesToString(usage.pending_bytes()), " to upload");
   if (usage.recalling_bytes() > 0)
-    text += StrCat(", ", BytesWithUnit(usage.recalling_bytes()), " to recall");
+    text += StrCat(", ", BytesToString(usage.recalling_bytes()), " to recall");
   return text;
 }
 

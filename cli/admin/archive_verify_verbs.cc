@@ -63,8 +63,8 @@ class VerifyProgress {
     if (!printed_at_) printed_at_ = now;
     if (now - *printed_at_ < kLineInterval) return;
     printed_at_ = now;
-    context_.Warn(state.bytes_to_read() > 0 ? StrCat("read ", BytesWithUnit(state.read_bytes()),
-                                                     " of ", BytesWithUnit(state.bytes_to_read()))
+    context_.Warn(state.bytes_to_read() > 0 ? StrCat("read ", BytesToString(state.read_bytes()),
+                                                     " of ", BytesToString(state.bytes_to_read()))
                   : state.catalogues() > 0
                       ? StrCat("read ", Counted(state.catalogues(), "catalogue"))
                       : "comparing the bucket's listing with the metadata");
@@ -116,9 +116,9 @@ void PrintVerification(const v1::VerifyArchiveResponse& check, double percent, O
   for (const std::string& catalogue : check.damaged_catalogues())
     output.out << EscapeControls(catalogue) << "\n";
   output.out << "compared " << Counted(check.objects(), "object") << " of "
-             << BytesWithUnit(check.object_bytes()) << " with the listing, and read "
+             << BytesToString(check.object_bytes()) << " with the listing, and read "
              << Counted(check.catalogues(), "catalogue") << " and "
-             << (percent > 0 ? BytesWithUnit(check.read_bytes()) : "none") << " of the file data: ";
+             << (percent > 0 ? BytesToString(check.read_bytes()) : "none") << " of the file data: ";
   if (!check.files().empty() || !check.damaged_catalogues().empty())
     output.out << "damage in " << Counted(check.files().size(), "file") << " and "
                << Counted(check.damaged_catalogues().size(), "catalogue") << "\n";

@@ -83,7 +83,7 @@ Json ToJson(const v1::ChunkInfo& info) {
 // Returns why retention prevents the file's removal, or an empty string if it does not.
 std::string RetentionReason(const v1::FileRetention& retention) {
   if (retention.left_seconds() == 0) return "";
-  const std::string time = HumanTime(retention.left_seconds());
+  const std::string time = DurationToString(retention.left_seconds() * 1000);
   return retention.open() ? StrCat("cannot be removed until ", time, " after its last append")
                           : StrCat("cannot be removed for ", time);
 }

@@ -147,7 +147,7 @@ void FsckReport::Finish(std::optional<uint64_t> read_bytes) {
     return;
   }
   output_.out << "   files: " << files_ << " in " << directories_ << " directories, "
-              << BytesWithUnit(bytes_) << "\n"
+              << BytesToString(bytes_) << "\n"
               << "  chunks: " << all_chunks_ << ", " << of(chunks_, ChunkVerdict::kHealthy)
               << " healthy, " << of(chunks_, ChunkVerdict::kUnderReplicated)
               << " under-replicated, " << of(chunks_, ChunkVerdict::kAtRisk) << " at risk, "
@@ -162,7 +162,7 @@ void FsckReport::Finish(std::optional<uint64_t> read_bytes) {
     output_.out
         << "    cold: " << cold_chunks_
         << " chunks are only in the bucket, and were not checked; see 'appendfs archive status'\n";
-  if (read_bytes) output_.out << "    read: " << BytesWithUnit(*read_bytes) << " from the disks\n";
+  if (read_bytes) output_.out << "    read: " << BytesToString(*read_bytes) << " from the disks\n";
 }
 
 }  // namespace appendfs::cli

@@ -28,7 +28,7 @@ void PrintBalance(const v1::BalanceResponse& balance, Output& output) {
              << balance.threshold_percent() << "% allowed\n"
              << "    moving: " << Counted(balance.moving_chunks(), "chunk") << "\n"
              << "     moved: " << Counted(balance.moved_chunks(), "chunk") << ", "
-             << BytesWithUnit(balance.moved_bytes()) << ", since the master started\n";
+             << BytesToString(balance.moved_bytes()) << ", since the master started\n";
 }
 
 void PrintRepair(const v1::RepairResponse& repair, Output& output) {
@@ -48,9 +48,9 @@ void PrintRepair(const v1::RepairResponse& repair, Output& output) {
              << " with a single replica left, " << repair.missing() << " with two, "
              << repair.leaving() << " on draining servers, " << repair.moving() << " to be moved\n"
              << "running: " << repair.running() << " copies, limited to "
-             << BytesWithUnit(repair.bytes_per_second()) << "/s per server\n"
+             << BytesToString(repair.bytes_per_second()) << "/s per server\n"
              << " copied: " << Counted(repair.copied_chunks(), "chunk") << ", "
-             << BytesWithUnit(repair.copied_bytes()) << ", since the master started\n";
+             << BytesToString(repair.copied_bytes()) << ", since the master started\n";
 }
 
 void PrintSafeMode(const v1::SafeModeResponse& mode, Output& output) {

@@ -140,7 +140,7 @@ void PrintTop(v1::GetClusterPressureResponse cluster, Output& output) {
     alive += server.alive();
   }
   output.out << absl::StrFormat("%d of %d servers alive, %.0f appends/s, %s/s\n", alive,
-                                cluster.servers_size(), appends, BytesWithUnit(bytes));
+                                cluster.servers_size(), appends, BytesToString(bytes));
   std::stable_sort(cluster.mutable_servers()->begin(), cluster.mutable_servers()->end(),
                    [](const Server& a, const Server& b) {
                      return a.pressure().append_byte_rate() > b.pressure().append_byte_rate();

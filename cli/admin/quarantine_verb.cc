@@ -123,7 +123,8 @@ void PrintQuarantined(const std::vector<Quarantined>& all, bool all_reported, Ou
   for (const Quarantined& one : all)
     table.Add({StrCat(one.replica.handle()), StrCat(one.replica.server().server_id()),
                StrCat(one.replica.length()), one.inode != 0 ? StrCat(one.inode) : "?",
-               one.inode != 0 ? StrCat(one.offset) : "?", HumanTime(one.replica.left_ms() / 1000),
+               one.inode != 0 ? StrCat(one.offset) : "?",
+               DurationToString(one.replica.left_ms() / 1000 * 1000),
                PrintableName(one.error.ok() ? one.saved_as : std::string(one.error.message()))});
   output.out << table.Render();
 }

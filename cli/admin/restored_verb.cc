@@ -34,7 +34,7 @@ void PrintOrphanedObjects(const v1::ListUnknownResponse& unknown, std::ostream& 
   if (!MayHaveOrphanedObjects(unknown)) return;
   if (objects.error().empty())
     out << "the archive has " << Counted(objects.count(), "orphaned object") << " ("
-        << BytesWithUnit(objects.bytes()) << ") of " << Counted(objects.files(), "file");
+        << BytesToString(objects.bytes()) << ") of " << Counted(objects.files(), "file");
   else
     out << "the archive may have orphaned objects (" << EscapeControls(objects.error()) << ")";
   out << ". They may be the only copy of cold data, which --save-to does not save and "

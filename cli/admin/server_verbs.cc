@@ -29,7 +29,7 @@ std::string DescribeDrainTarget(const v1::DrainResponse& drain) {
 
 std::string DescribeDrain(const v1::DrainResponse& drain) {
   return StrCat(DescribeDrainTarget(drain), ": ", Counted(drain.chunks_left(), "chunk"),
-                drain.disk().empty() ? StrCat(" (", BytesWithUnit(drain.bytes_left()), ")") : "",
+                drain.disk().empty() ? StrCat(" (", BytesToString(drain.bytes_left()), ")") : "",
                 " left", drain.obstacle().empty() ? "" : StrCat("; ", drain.obstacle()));
 }
 
@@ -187,9 +187,10 @@ void AddMaintenance(CLI::App& admin, Context& context) {
                            << "\n";
               else
                 output.out << DescribeServer(answer)
-                           << (answer.left_ms() ? StrCat(" is in maintenance for ",
-                                                         HumanTime(answer.left_ms() / 1000))
-                                                : std::string(" is in service"))
+                           << (answer.left_ms()
+                                   ? StrCat(" is in maintenance for ",
+                                            DurationToString(answer.left_ms() / 1000 * 1000))
+                                   : std::string(" is in service"))
                            << "\n";
               return ExitCode::kDone;
             });

@@ -106,7 +106,7 @@ absl::StatusOr<ExitCode> DismissSpools(const MasterAdminClient& master,
                << "\n";
   else
     output.out << "dismissed " << Counted(done.spools(), "silent spool") << " with "
-               << BytesWithUnit(done.bytes()) << " undelivered at the last report\n";
+               << BytesToString(done.bytes()) << " undelivered at the last report\n";
   return ExitCode::kDone;
 }
 
@@ -139,8 +139,8 @@ void PrintSessions(const v1::ListSessionsResponse& sessions, Output& output) {
     table.Add({StrCat(one.client_id()), LocalTime(one.opened_ns()),
                one.spool() ? "" : StrCat(one.open_files()),
                !IsUnresponsive(one) ? ""
-                                    : StrCat(HumanTime(one.silent_ms() / 1000), ", since ",
-                                             LocalTime(LastSeenNs(one))),
+                                    : StrCat(DurationToString(one.silent_ms() / 1000 * 1000),
+                                             ", since ", LocalTime(LastSeenNs(one))),
                DescribeSpoolUsage(one), one.program_version(), PrintableName(one.description())});
   output.out << table.Render();
 }
@@ -161,7 +161,7 @@ void PrintEndedSpool(const v1::EndSpoolResponse& answer, Output& output) {
   }
   output.out
       << "This ends the spool of " << client_name << ", last seen "
-      << HumanTime(spool.silent_ms() / 1000) << " ago.\n"
+      << DurationToString(spool.silent_ms() / 1000 * 1000) << " ago.\n"
       << "Spooled records stay on that host's disk, and are still appended if the host returns.\n"
          "Records that were in flight can then no longer be deduplicated, and may be appended "
          "twice.\n"

@@ -154,8 +154,8 @@ std::string DescribeSpools(const v1::SpoolStatus& spools) {
   std::string text = StrCat(spools.total() - spools.silent() - spools.dismissed(), " reporting");
   if (spools.silent() != 0) text += StrCat(", ", spools.silent(), " silent");
   if (spools.bytes() != 0)
-    text += StrCat("; ", BytesWithUnit(spools.bytes()), " undelivered for up to ",
-                   HumanTime(spools.oldest_ms() / 1000));
+    text += StrCat("; ", BytesToString(spools.bytes()), " undelivered for up to ",
+                   DurationToString(spools.oldest_ms() / 1000 * 1000));
   // The problems name the hosts of stuck and silent spools.
   if (spools.waiting() != 0)
     text += StrCat("; waiting on ", SpoolHostsText(spools.waiting_hosts(), spools.waiting()));
@@ -222,13 +222,13 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
     line("", StrCat("  $ ", problem.command()));
   }
   line("servers", StrCat(status.servers_alive(), " of ", status.servers_known(), " alive"));
-  line("space", StrCat(BytesWithUnit(status.usable_available_bytes()), " of ",
-                       BytesWithUnit(status.usable_capacity_bytes()),
-                       " free for files (raw: ", BytesWithUnit(status.available_bytes()), " of ",
-                       BytesWithUnit(status.capacity_bytes()), ")"));
+  line("space", StrCat(BytesToString(status.usable_available_bytes()), " of ",
+                       BytesToString(status.usable_capacity_bytes()),
+                       " free for files (raw: ", BytesToString(status.available_bytes()), " of ",
+                       BytesToString(status.capacity_bytes()), ")"));
   if (status.plain_bytes() > 0)
-    line("zstd", StrCat(BytesWithUnit(status.plain_bytes()), " of replicas compressed to ",
-                        BytesWithUnit(status.compressed_bytes())));
+    line("zstd", StrCat(BytesToString(status.plain_bytes()), " of replicas compressed to ",
+                        BytesToString(status.compressed_bytes())));
   line("chunks", StrCat(status.chunks(), " (", status.open_chunks(), " open, ",
                         status.parked_chunks(), " idle)"));
   line("replicas", StrCat("under-replicated: ", status.under_replicated_chunks(),
@@ -238,13 +238,13 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
   if (status.copysets().possible() > 1) line("copysets", DescribeExposure(status.copysets()));
   if (status.quarantined_replicas() > 0)
     line("unknown", StrCat(Counted(status.quarantined_replicas(), "replica"), " in quarantine, ",
-                           BytesWithUnit(status.quarantined_bytes())));
+                           BytesToString(status.quarantined_bytes())));
   line("recovery",
        StrCat(Counted(status.recovering_chunks(), "chunk"), ", ", status.stuck_recoveries(),
               " blocked by unavailable servers; re-replicating ",
-              BytesWithUnit(status.repair_byte_rate()), "/s"));
+              BytesToString(status.repair_byte_rate()), "/s"));
   line("appends", absl::StrFormat("%.0f ops/s, %s/s", status.append_rate(),
-                                  BytesWithUnit(status.append_byte_rate())));
+                                  BytesToString(status.append_byte_rate())));
   line("scrub", status.checked_ns()
                     ? StrCat("all disks verified since ", LocalTime(status.checked_ns()))
                     : "not all disks verified yet");
@@ -261,7 +261,7 @@ void PrintStatus(const v1::GetStatusResponse& status, Output& output, std::strin
   if (status.archive().has_usage()) line("tiers", DescribeArchiveUsage(status.archive().usage()));
   line("metadata",
        StrCat(Counted(status.inodes(), "inode"), ", ", Counted(status.sessions(), "session")));
-  line("master", StrCat("up ", HumanTime(status.uptime_ms() / 1000),
+  line("master", StrCat("up ", DurationToString(status.uptime_ms() / 1000 * 1000),
                         status.safe_mode() ? ", safe mode" : ""));
   if (status.versions_size() == 1) line("version", status.versions(0).program_version());
   if (status.versions_size() > 1) {

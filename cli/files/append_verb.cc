@@ -153,7 +153,7 @@ class Splitter {
   // that the lines of other writers stay whole.
   absl::Status SplitLine() {
     const std::string problem =
-        StrCat("record ", count_ + 1, " is longer than ", BytesWithUnit(record_.size()),
+        StrCat("record ", count_ + 1, " is longer than ", BytesToString(record_.size()),
                ", the maximum size of one append");
     if (options_.whole) return MakeError(v1::TOO_LARGE, problem);
     const absl::Status error =

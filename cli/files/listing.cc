@@ -149,7 +149,7 @@ class Lister {
         continue;
       }
       const std::string size =
-          options_.human_sizes ? HumanBytesRoundedUp(status.size) : StrCat(status.size);
+          options_.human_sizes ? HumanBytes(status.size, /*round_up=*/true) : StrCat(status.size);
       std::vector<std::string> row{
           ModeString(status.type, status.mode),
           StrCat(status.nlink),

@@ -131,12 +131,12 @@ void PrintSpool(const v1::MountSpool& spool, Output& output) {
     output.out << "unavailable: " << PrintableName(spool.unavailable()) << "\n";
     return;
   }
-  output.out << BytesWithUnit(spool.bytes()) << " of " << BytesWithUnit(spool.room_bytes())
+  output.out << BytesToString(spool.bytes()) << " of " << BytesToString(spool.room_bytes())
              << " in " << PrintableName(spool.directory());
   if (spool.bytes() > 0)
     output.out << ", for " << Counted(spool.files(), "file") << ", oldest record "
-               << HumanTime(spool.oldest_ms() / 1000) << " old; draining at "
-               << BytesWithUnit(spool.shipped_per_second()) << "/s";
+               << DurationToString(spool.oldest_ms() / 1000 * 1000) << " old; draining at "
+               << BytesToString(spool.shipped_per_second()) << "/s";
   output.out << "\n";
   if (!spool.trouble().empty()) output.out << "         " << PrintableName(spool.trouble()) << "\n";
   if (spool.hidden())
@@ -146,12 +146,12 @@ void PrintSpool(const v1::MountSpool& spool, Output& output) {
     output.out << "         " << Counted(spool.refused_files(), "file")
                << " in refused/ with records that could not be appended\n";
   if (spool.refused_bytes() > 0)
-    output.out << "         refused records take " << BytesWithUnit(spool.refused_bytes())
+    output.out << "         refused records take " << BytesToString(spool.refused_bytes())
                << " of the spool\n";
   // The directory's other files alone never take more than half.
   if (UsableBytes(spool) < spool.room_bytes() / 2)
     output.out << "         the disk's free space limits the spool to "
-               << BytesWithUnit(UsableBytes(spool)) << "\n";
+               << BytesToString(UsableBytes(spool)) << "\n";
   if (spool.perhaps_twice() > 0)
     output.out << "         an operator ended this spool: "
                << Counted(spool.perhaps_twice(), "record") << " may have been appended twice\n";
@@ -222,14 +222,14 @@ void PrintMountStats(const v1::GetMountStatsResponse& stats, bool one_line, Outp
              << "daemon:  pid " << stats.daemon_pid() << ", version " << stats.program_version()
              << ", up " << HumanMicros(stats.uptime_ms() * 1000) << ", client " << stats.client_id()
              << " of cluster " << stats.cluster_uuid() << "\n"
-             << "uses:    " << BytesWithUnit(stats.resident_bytes()) << " of memory, "
+             << "uses:    " << BytesToString(stats.resident_bytes()) << " of memory, "
              << stats.threads() << " threads, " << stats.descriptors() << " descriptors\n"
              << "open:    " << Counted(stats.file_handles(), "file") << ", "
              << Counted(stats.directory_handles(), "directory", "directories") << "; "
              << Counted(stats.inodes(), "inode") << " known\n"
              << "queued:  " << Counted(stats.queued_records(), "record") << ", "
-             << BytesWithUnit(stats.queued_bytes()) << "\n"
-             << "cached:  " << BytesWithUnit(stats.cached_bytes()) << " of file data; "
+             << BytesToString(stats.queued_bytes()) << "\n"
+             << "cached:  " << BytesToString(stats.cached_bytes()) << " of file data; "
              << stats.cache_hits() << " of " << stats.cache_hits() + stats.cache_misses()
              << " lookups were hits\n";
   if (HasKeeper(stats))

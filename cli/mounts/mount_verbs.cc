@@ -79,7 +79,7 @@ absl::Status Abort(const std::string& path, Output output) {
   } else {
     output.out << mount.mountpoint << ": aborted " << Counted(freed->calls(), "request")
                << "; dropped " << Counted(freed->records(), "record") << " ("
-               << BytesWithUnit(freed->bytes()) << ") of " << Counted(freed->files(), "file")
+               << BytesToString(freed->bytes()) << ") of " << Counted(freed->files(), "file")
                << "\n";
   }
   return absl::OkStatus();

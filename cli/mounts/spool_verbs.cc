@@ -34,7 +34,7 @@ struct SpoolArguments {
 absl::Status CheckSpoolIntact(const SpoolReader& spool, const std::string& directory) {
   if (spool.damaged_bytes() == 0) return absl::OkStatus();
   return MakeError(v1::CHECKSUM_MISMATCH,
-                   StrCat(directory, ": ", BytesWithUnit(spool.damaged_bytes()),
+                   StrCat(directory, ": ", BytesToString(spool.damaged_bytes()),
                           " of the spool are corrupt, and the records in them are missing from "
                           "the output; check the disk"));
 }
@@ -167,7 +167,7 @@ absl::Status DropBacklog(const DropArguments& arguments, Output output) {
   output.out << PrintableName(arguments.file)
              << (arguments.is_confirmed ? ": dropped " : ": would drop ")
              << Counted(dropped.records(), "waiting record") << " ("
-             << BytesWithUnit(dropped.bytes()) << ") and " << BytesWithUnit(dropped.refused_bytes())
+             << BytesToString(dropped.bytes()) << ") and " << BytesToString(dropped.refused_bytes())
              << " in refused/\n";
   if (!arguments.is_confirmed)
     output.out << "They cannot be restored. Add --yes to drop them.\n";

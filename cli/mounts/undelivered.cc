@@ -183,7 +183,7 @@ absl::Status CheckDelivered(const std::string& mountpoint, const Undelivered& le
   if (left.waiting_bytes() != 0)
     return MakeError(
         v1::TIMED_OUT,
-        StrCat(mountpoint, ": ", BytesWithUnit(left.waiting_bytes()), " are only on this host",
+        StrCat(mountpoint, ": ", BytesToString(left.waiting_bytes()), " are only on this host",
                left.cause.empty() ? "" : StrCat(" (", left.cause, ")"),
                left.is_running
                    ? "; the daemon keeps trying to deliver them"

@@ -114,8 +114,8 @@ std::string DescribeAtLimit(const v1::ExpiryInfo& rule) {
   std::string text;
   const int printed = std::min(rule.at_limit_size(), kMaxPrintedFiles);
   const std::string limit = rule.each_bytes() == 0
-                                ? StrCat("share of ", BytesWithUnit(rule.above_bytes()))
-                                : StrCat("limit of ", BytesWithUnit(rule.each_bytes()));
+                                ? StrCat("share of ", BytesToString(rule.above_bytes()))
+                                : StrCat("limit of ", BytesToString(rule.each_bytes()));
   for (int i = 0; i < printed; ++i)
     text += StrCat(PrintableName(rule.at_limit(i)), " is at its ", limit, "\n");
   if (const uint64_t more = rule.at_limit_count() - static_cast<uint64_t>(printed); more > 0)
@@ -183,7 +183,7 @@ Json DueFilesToJson(const v1::SetExpiryResponse& due) {
 void PrintDueFiles(const v1::SetExpiryResponse& due, Output& output) {
   const std::string_view will = due.applied() ? " will be " : " would be ";
   if (due.lowered_above_bytes() != 0)
-    output.out << "files" << will << "removed above " << BytesWithUnit(due.lowered_above_bytes())
+    output.out << "files" << will << "removed above " << BytesToString(due.lowered_above_bytes())
                << ", so that appends do not reach the directory's quota\n";
   if (!due.files().empty()) {
     Table table("lrll");
@@ -197,15 +197,15 @@ void PrintDueFiles(const v1::SetExpiryResponse& due, Output& output) {
     output.out << table.Render() << (due.files_size() > kMaxPrintedFiles ? "...\n" : "");
   }
   if (due.files_by_age() != 0)
-    output.out << Counted(due.files_by_age(), "file") << " (" << BytesWithUnit(due.bytes_by_age())
+    output.out << Counted(due.files_by_age(), "file") << " (" << BytesToString(due.bytes_by_age())
                << ")" << will
                << (due.trash_keep_seconds() == 0
                        ? "deleted permanently by age; the trash is off\n"
                        : StrCat("moved to the trash by age, for ",
-                                HumanTime(due.trash_keep_seconds()), "\n"));
+                                DurationToString(due.trash_keep_seconds() * 1000), "\n"));
   if (due.files_by_size() != 0)
     output.out << (due.more_by_size() ? "more than " : "") << Counted(due.files_by_size(), "file")
-               << " (" << BytesWithUnit(due.bytes_by_size()) << ")" << will
+               << " (" << BytesToString(due.bytes_by_size()) << ")" << will
                << "deleted permanently by size\n";
   if (due.open_files() != 0)
     output.out << Counted(due.open_files(), "open file") << will << "removed when closed\n";

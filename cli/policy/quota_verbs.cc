@@ -41,7 +41,7 @@ void WarnOfLoweredExpiry(const MasterAdminClient& master, const std::string& pat
     if (const uint64_t limit = SizeLimitUnderQuota(rule.above_bytes(), quota);
         rule.path() == path && rule.size_from().empty() && limit != rule.above_bytes())
       context.Warn(StrCat(PrintableName(path), ": expiry now removes the oldest files above ",
-                          BytesWithUnit(limit), ", so that appends do not reach the quota"));
+                          BytesToString(limit), ", so that appends do not reach the quota"));
 }
 
 absl::StatusOr<ExitCode> Set(const MasterAdminClient& master, const Limits& limits,
@@ -132,9 +132,9 @@ void WarnOfQuotasBelowExpiry(const MasterAdminClient& master, const std::string&
       kept += std::min(above->each_bytes(), UINT64_MAX - kept);
     if (quota.max_bytes() != 0 && kept >= quota.max_bytes())
       context.Warn(StrCat(
-          "the quota of ", PrintableName(quota.path()), " (", BytesWithUnit(quota.max_bytes()),
+          "the quota of ", PrintableName(quota.path()), " (", BytesToString(quota.max_bytes()),
           ") can stop appends before files expire, because the size limits in it add up to ",
-          BytesWithUnit(kept), ": raise the quota, or lower 'expire --above'"));
+          BytesToString(kept), ": raise the quota, or lower 'expire --above'"));
   }
 }
 

@@ -74,7 +74,7 @@ absl::Status ConfirmRetention(const MasterAdminClient& master, const Context& co
   return WarnAndConfirm(
       context,
       StrCat("the files in ", PrintableName(path), " cannot be deleted for ",
-             HumanTime(keep_seconds),
+             DurationToString(keep_seconds * 1000),
              " after their last append, and only root on a master can undo that; to delete old "
              "files use 'appendfs expire', and to skip this warning --yes"));
 }
@@ -162,7 +162,7 @@ absl::StatusOr<ExitCode> Seal(const MasterAdminClient& master,
 std::string DescribeRetention(const v1::FileRetention& file) {
   std::string text = file.sealed() ? "sealed" : file.open() ? "open to appends" : "idle";
   if (file.left_seconds() != 0)
-    text += StrCat(", retained for another ", HumanTime(file.left_seconds()));
+    text += StrCat(", retained for another ", DurationToString(file.left_seconds() * 1000));
   return text;
 }
 
@@ -180,8 +180,10 @@ void PrintRetention(const v1::GetRetentionResponse& retention, Output& output) {
     json["counting"] = directory.counting();
     directories.push_back(std::move(json));
     table.Add(
-        {directory.keep_seconds() == 0 ? "off" : HumanTime(directory.keep_seconds()),
-         directory.seal_after_seconds() == 0 ? "never" : HumanTime(directory.seal_after_seconds()),
+        {directory.keep_seconds() == 0 ? "off" : DurationToString(directory.keep_seconds() * 1000),
+         directory.seal_after_seconds() == 0
+             ? "never"
+             : DurationToString(directory.seal_after_seconds() * 1000),
          directory.counting() ? "counting" : "", PrintableName(directory.path())});
   }
   if (output.json) {

@@ -6,9 +6,9 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_format.h"
-#include "absl/time/time.h"
 #include "common/security/secrets.h"
 #include "common/str_cat.h"
+#include "common/util/units.h"
 
 namespace appendfs {
 namespace {
@@ -32,11 +32,7 @@ std::vector<uint64_t> ParseKeyNumbers(std::string_view name, size_t count) {
 
 }  // namespace
 
-std::string CatalogueTime(const Catalogue& catalogue) {
-  return absl::FormatTime("%Y-%m-%d %H:%M:%S UTC",
-                          absl::FromUnixNanos(static_cast<int64_t>(catalogue.made_ns)),
-                          absl::UTCTimeZone());
-}
+std::string CatalogueTime(const Catalogue& catalogue) { return FormatTimestamp(catalogue.made_ns); }
 
 std::string RandomKeyPart() { return absl::BytesToHexString(RandomBytes(kKeyDigits / 2)); }
 

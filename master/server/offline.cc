@@ -15,7 +15,6 @@
 #include <string_view>
 #include <utility>
 
-#include "absl/time/time.h"
 #include "common/clock.h"
 #include "common/os/file_system.h"
 #include "common/os/server_file_system.h"
@@ -24,6 +23,7 @@
 #include "common/status.h"
 #include "common/str_cat.h"
 #include "common/util/time_parser.h"
+#include "common/util/units.h"
 #include "master/archive/archive_restore.h"
 #include "master/archive/extraction.h"
 #include "master/archive/restore_report.h"
@@ -244,9 +244,7 @@ absl::StatusOr<bool> ForceStandalone(const std::string& data_dir, bool yes_lose_
                                            survivor->masters().masters_size())
                                   : "this old copy of a master")
       << " in cluster " << survivor->self().cluster_uuid << ", has metadata as of "
-      << absl::FormatTime("%Y-%m-%d %H:%M:%S UTC",
-                          absl::FromUnixNanos(static_cast<int64_t>(newest_ns)), absl::UTCTimeZone())
-      << "\n";
+      << FormatTimestamp(newest_ns) << "\n";
   if (!yes_lose_names) {
     out << "If this master becomes standalone, all later metadata changes are lost: creations, "
            "renames, removals, and which chunks belong to new files.\n"

@@ -133,8 +133,8 @@ void EvaluateSpace(const ClusterSpace& space, uint64_t stored_bytes,
   if (!IsSpaceLow(space, stored_bytes)) return;
   problems::Add(
       status, problems::kSpaceLow,
-      StrCat("usable space is low, ", BytesWithUnit(space.available_bytes), " of ",
-             BytesWithUnit(space.total_bytes), " free",
+      StrCat("usable space is low, ", BytesToString(space.available_bytes), " of ",
+             BytesToString(space.total_bytes), " free",
              space.lacks_inodes ? ", because the chunkservers are running out of inodes" : "",
              ": remove files and run 'appendfs trash purge --all', or add a disk or a chunkserver; "
              "see 'appendfs admin disks'"));

@@ -39,7 +39,7 @@ Html SizeOf(const v1::Entry& entry) {
   if (entry.attributes().type() != v1::REGULAR) return html;
   const bool grows = entry.has_tail() && entry.tail().state() != v1::PARKED;
   const uint64_t tail = entry.has_tail() ? entry.tail().length() : 0;
-  html << FormatSize(static_cast<double>(entry.attributes().sealed_bytes() + tail));
+  html << BytesToString(entry.attributes().sealed_bytes() + tail);
   return grows ? html << " <i class=\"ok\">open</i>"_html : html;
 }
 

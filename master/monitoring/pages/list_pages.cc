@@ -19,8 +19,6 @@ namespace {
 // The maximum number of rows on the clients page. Short-lived commands count as clients too.
 constexpr size_t kMaxClients = 500;
 
-std::string Bytes(uint64_t bytes) { return FormatSize(static_cast<double>(bytes)); }
-
 Html Heading1(Markup title, const Html& explanation) {
   return HtmlOf("<h1>"_html, title, "</h1><p class=\"about\">"_html, explanation, "</p>"_html);
 }
@@ -38,22 +36,22 @@ Html RulePath(const std::string& path, const std::string& problem) {
 }
 
 Html RulePeriod(uint64_t seconds) {
-  return HtmlOf(seconds == 0 ? "never" : FormatTimeSpan(seconds * 1000));
+  return HtmlOf(seconds == 0 ? "never" : DurationToString(seconds * 1000));
 }
-Html RuleSize(uint64_t bytes) { return HtmlOf(bytes == 0 ? "no limit" : Bytes(bytes)); }
+Html RuleSize(uint64_t bytes) { return HtmlOf(bytes == 0 ? "no limit" : BytesToString(bytes)); }
 Html ExpirySize(const v1::ExpiryInfo& rule) {
   if (!rule.size_from().empty()) return HtmlOf(StrCat("that of ", rule.size_from()));
   if (rule.each_bytes() == 0) return RuleSize(rule.above_bytes());
   return HtmlOf(StrCat(
-      Bytes(rule.each_bytes()), " each",
+      BytesToString(rule.each_bytes()), " each",
       rule.at_limit_count() == 0 ? "" : StrCat(" (", rule.at_limit_count(), " at the limit)")));
 }
 
 std::string ShowSetting(const v1::Setting& setting, uint64_t value) {
   switch (setting.kind()) {
-    case v1::Setting::MILLISECONDS: return value == 0 ? "0 s" : FormatTimeSpan(value);
-    case v1::Setting::BYTES: return Bytes(value);
-    case v1::Setting::BYTES_PER_SECOND: return Bytes(value) + "/s";
+    case v1::Setting::MILLISECONDS: return DurationToString(value);
+    case v1::Setting::BYTES: return BytesToString(value);
+    case v1::Setting::BYTES_PER_SECOND: return BytesToString(value) + "/s";
     case v1::Setting::PERCENT: return StrCat(value, " %");
     case v1::Setting::WORD:
       if (value < static_cast<uint64_t>(setting.words_size()))
@@ -77,7 +75,7 @@ Html UndeliveredSection(const std::vector<ClientInfo>& clients, const v1::SpoolS
     table.Row({HtmlOf("<bdi>"_html, report.host(), "</bdi> <small><bdi>"_html, client.description,
                       "</bdi></small>"_html),
                HtmlOf(SpoolStateText(client.spool.state)),
-               HtmlOf(bytes == 0 ? "unknown" : Bytes(bytes)),
+               HtmlOf(bytes == 0 ? "unknown" : BytesToString(bytes)),
                HtmlOf(bytes == 0 ? "unknown" : FormatAge(report.waiting_since_ns(), now_ns)),
                HtmlOf(FormatAge(0, static_cast<uint64_t>(client.idle_time.count())))});
   }
@@ -126,14 +124,15 @@ Html TopPage(const v1::Activity& activity) {
     if (!log.removed() && !log.path().empty()) name = PathLink(log.path(), name);
     if (const std::string state = LogStateText(log); !state.empty())
       name << " <i class=\"odd\">"_html << state << "</i>"_html;
-    logs.Row({name, rate(log.byte_rate()), HtmlOf(Bytes(log.bytes())), text(LogHostsText(log))});
+    logs.Row(
+        {name, rate(log.byte_rate()), HtmlOf(BytesToString(log.bytes())), text(LogHostsText(log))});
   }
   CardTable hosts("Hosts"_html, {{"Host"_html, true}, {"Now"_html}, {"Total"_html}});
   for (const v1::Activity::Host& host : activity.hosts())
-    hosts.Row({text(host.name()), rate(host.byte_rate()), HtmlOf(Bytes(host.bytes()))});
+    hosts.Row({text(host.name()), rate(host.byte_rate()), HtmlOf(BytesToString(host.bytes()))});
 
   Html main = Heading1("Top"_html, HtmlOf("The busiest logs and hosts of the last "_html,
-                                          FormatTimeSpan(activity.window_ms()),
+                                          DurationToString(activity.window_ms() / 1000 * 1000),
                                           ". In a terminal: <code>appendfs admin top</code>"_html));
   const bool is_complete = activity.unreported_servers().empty();
   if (!is_complete)
@@ -152,7 +151,7 @@ Html QuotasPage(const v1::ListQuotasResponse& quotas) {
   for (const v1::QuotaInfo& quota : quotas.quotas())
     table.Row({HtmlOf(PathLink(quota.path(), HtmlOf("<bdi>"_html, quota.path(), "</bdi>"_html)),
                       quota.counting() ? " <i class=\"odd\">counting</i>"_html : ""_html),
-               UseOf(quota.used_bytes(), quota.max_bytes(), Bytes),
+               UseOf(quota.used_bytes(), quota.max_bytes(), BytesToString),
                UseOf(quota.used_files(), quota.max_files(), FormatCount)});
   return RenderPage(
       {"quotas", MenuItem::kQuotas, /*auto_refresh=*/true},
@@ -176,7 +175,7 @@ Html RulesPage(const v1::ListRotationResponse& rotation, const v1::ListExpiryRes
   for (const v1::ExpiryInfo& rule : expiry.directories())
     expiring.Row({RulePath(rule.path(), rule.problem()), RulePeriod(rule.after_seconds()),
                   ExpirySize(rule), HtmlOf(FormatCount(rule.files())),
-                  HtmlOf(Bytes(rule.bytes()))});
+                  HtmlOf(BytesToString(rule.bytes()))});
   return RenderPage(
       {"rules", MenuItem::kRules, /*auto_refresh=*/true},
       HtmlOf(
@@ -198,17 +197,17 @@ Html TrashPage(const v1::ListTrashResponse& trash, uint64_t now_ns) {
     const uint64_t left_ns = file.until_ns() - std::min(file.until_ns(), now_ns);
     table.Row(
         {HtmlOf("<bdi>"_html, file.path(), "</bdi> <small>id "_html, file.inode(), "</small>"_html),
-         HtmlOf(Bytes(file.bytes())), HtmlOf(FormatAge(file.deleted_ns(), now_ns)),
+         HtmlOf(BytesToString(file.bytes())), HtmlOf(FormatAge(file.deleted_ns(), now_ns)),
          HtmlOf("<bdi>"_html, file.deleted_by(), "</bdi>"_html),
          file.until_ns() == 0 ? HtmlOf("still open"_html)
-                              : HtmlOf(FormatTimeSpan(left_ns / 1'000'000))});
+                              : HtmlOf(DurationToString(left_ns / 1'000'000'000 * 1000))});
   }
   Html about;
   if (trash.keep_seconds() == 0)
     about << "Removed files are deleted immediately. To enable the trash: "
              "<code>appendfs trash keep 7d</code>"_html;
   else
-    about << "Removed files are kept for "_html << FormatTimeSpan(trash.keep_seconds() * 1000)
+    about << "Removed files are kept for "_html << DurationToString(trash.keep_seconds() * 1000)
           << ", and still use disk space. To restore one: "
              "<code>appendfs trash restore PATH</code>"_html;
   Html more;

@@ -22,9 +22,10 @@ double UsedShare(uint64_t all, uint64_t free) {
 
 Html StateOf(const v1::ServerInfo& server) {
   if (server.maintenance_left_ms() > 0)
-    return HtmlOf(
-        "<i class=\"odd\">"_html, server.alive() ? "in maintenance" : "down, in maintenance",
-        "</i> <small>for "_html, FormatTimeSpan(server.maintenance_left_ms()), "</small>"_html);
+    return HtmlOf("<i class=\"odd\">"_html,
+                  server.alive() ? "in maintenance" : "down, in maintenance",
+                  "</i> <small>for "_html,
+                  DurationToString(server.maintenance_left_ms() / 1000 * 1000), "</small>"_html);
   if (!server.alive()) return HtmlOf("<i class=\"critical\">down</i>"_html);
   if (!server.unreachable().empty()) return HtmlOf("<i class=\"critical\">unreachable</i>"_html);
   if (!server.slow().empty()) return HtmlOf("<i class=\"odd\">slow</i>"_html);
@@ -33,7 +34,7 @@ Html StateOf(const v1::ServerInfo& server) {
 }
 
 Html Free(uint64_t all, uint64_t free) {
-  return HtmlOf(FillBar(all, free), " "_html, FormatSize(static_cast<double>(free)), " free"_html);
+  return HtmlOf(FillBar(all, free), " "_html, BytesToString(free), " free"_html);
 }
 
 void AddServer(const v1::ServerInfo& server, CardTable& table) {
@@ -68,8 +69,8 @@ Html DescribeRack(const std::string& rack, const std::vector<const v1::ServerInf
   std::string name = rack.empty() ? "no rack" : rack;
   std::replace(name.begin(), name.end(), '=', ' ');
   return HtmlOf("<b>"_html, name, "</b> <small>"_html, alive, " of "_html,
-                Counted(servers.size(), "server"), " alive, "_html,
-                FormatSize(static_cast<double>(free)), " free</small>"_html);
+                Counted(servers.size(), "server"), " alive, "_html, BytesToString(free),
+                " free</small>"_html);
 }
 
 Html DiskState(const v1::ServerInfo& server, const v1::DiskInfo& disk) {
@@ -145,9 +146,9 @@ Html ServerPage(const v1::ServerInfo& server, uint64_t now_ns) {
     machine.Row({HtmlOf(FormatRate(now.append_rate())),
                  HtmlOf(FormatMilliseconds(now.longest_sync_ms())),
                  HtmlOf(FormatPercent(now.cpu()), " of "_html, Counted(now.cores(), "core")),
-                 HtmlOf(FormatSize(static_cast<double>(now.memory_available_bytes()))),
-                 rate(now.disk_read_rate()), rate(now.disk_write_rate()),
-                 rate(now.network_receive_rate()), rate(now.network_send_rate())});
+                 HtmlOf(BytesToString(now.memory_available_bytes())), rate(now.disk_read_rate()),
+                 rate(now.disk_write_rate()), rate(now.network_receive_rate()),
+                 rate(now.network_send_rate())});
     html << "<section><h2>Current load</h2>"_html << machine.Done(Html()) << "</section>"_html;
   }
   return RenderPage({.title = StrCat("chunkserver ", server.server_id()), .auto_refresh = true},

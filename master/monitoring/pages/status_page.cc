@@ -58,20 +58,20 @@ std::string TimeUntilFull(const StatusView& view, uint64_t free) {
   if (view.rates.size() < kMinSamples || bytes <= 0) return "";
   const double ms =
       1000 * static_cast<double>(free) / (bytes / static_cast<double>(view.rates.size()));
-  return ms > kMaxMs ? "" : FormatTimeSpan(static_cast<uint64_t>(ms));
+  const uint64_t unit_ms = ms < 86'400'000 ? 60'000 : 86'400'000;  // it is only an estimate
+  return ms > kMaxMs ? "" : DurationToString(static_cast<uint64_t>(ms) / unit_ms * unit_ms);
 }
 
 Html CapacityTile(const StatusView& view) {
   const uint64_t usable = view.status.usable_available_bytes();
   const uint64_t capacity = view.status.usable_capacity_bytes();
-  const auto bytes = [](uint64_t number) { return FormatSize(static_cast<double>(number)); };
-  Html more =
-      HtmlOf("free for files, of "_html, bytes(capacity), " "_html, FillBar(capacity, usable),
-             "</p><p>raw "_html, bytes(view.status.available_bytes()), " of "_html,
-             bytes(view.status.capacity_bytes()), "; data is stored three times"_html);
+  Html more = HtmlOf(
+      "free for files, of "_html, BytesToString(capacity), " "_html, FillBar(capacity, usable),
+      "</p><p>raw "_html, BytesToString(view.status.available_bytes()), " of "_html,
+      BytesToString(view.status.capacity_bytes()), "; data is stored three times"_html);
   if (const std::string lasts = TimeUntilFull(view, usable); !lasts.empty())
     more << "</p><p>full in "_html << lasts << " at the last hour's rate"_html;
-  return Tile("Capacity", HtmlOf(bytes(usable)), more);
+  return Tile("Capacity", HtmlOf(BytesToString(usable)), more);
 }
 
 Html ArchiveTiles(const v1::ArchiveStatus& archive) {
@@ -87,14 +87,13 @@ Html ArchiveTiles(const v1::ArchiveStatus& archive) {
   Html html = Tile("Archive", HtmlOf(archive.behind() ? "behind" : archive.state()), restorable);
   if (!archive.has_usage()) return html;
   const v1::ArchiveUsage& usage = archive.usage();
-  const auto size = [](uint64_t bytes) { return FormatSize(static_cast<double>(bytes)); };
-  Html others = HtmlOf(size(usage.archived_bytes()), " archived, "_html, size(usage.local_bytes()),
-                       " only local"_html);
+  Html others = HtmlOf(BytesToString(usage.archived_bytes()), " archived, "_html,
+                       BytesToString(usage.local_bytes()), " only local"_html);
   if (usage.pending_bytes() > 0)
-    others << HtmlOf(", "_html, size(usage.pending_bytes()), " to upload"_html);
+    others << HtmlOf(", "_html, BytesToString(usage.pending_bytes()), " to upload"_html);
   if (usage.recalling_bytes() > 0)
-    others << HtmlOf(", "_html, size(usage.recalling_bytes()), " to recall"_html);
-  return html << Tile("Cold data", HtmlOf(size(usage.cold_bytes())), others);
+    others << HtmlOf(", "_html, BytesToString(usage.recalling_bytes()), " to recall"_html);
+  return html << Tile("Cold data", HtmlOf(BytesToString(usage.cold_bytes())), others);
 }
 
 Html Tiles(const StatusView& view) {
@@ -108,11 +107,10 @@ Html Tiles(const StatusView& view) {
                copied > 0 ? HtmlOf("re-replicating "_html, FormatByteRate(copied))
                           : HtmlOf(FormatCount(status.open_chunks()), " open"_html));
   if (const v1::ExpiryStatus& expiry = status.expiry(); expiry.rules() != 0)
-    html << Tile(
-        "Expiry", HtmlOf(FormatCount(expiry.rules())),
-        HtmlOf(expiry.rules() == 1 ? "rule; "_html : "rules; "_html,
-               FormatSize(static_cast<double>(expiry.bytes_by_age() + expiry.bytes_by_size())),
-               " removed by this leader"_html));
+    html << Tile("Expiry", HtmlOf(FormatCount(expiry.rules())),
+                 HtmlOf(expiry.rules() == 1 ? "rule; "_html : "rules; "_html,
+                        BytesToString(expiry.bytes_by_age() + expiry.bytes_by_size()),
+                        " removed by this leader"_html));
   if (const v1::RotationStatus& rotation = status.rotation(); rotation.rules() != 0)
     html << Tile("Rotation", HtmlOf(FormatCount(rotation.rules())),
                  HtmlOf(rotation.rules() == 1 ? "rule; "_html : "rules; "_html,
