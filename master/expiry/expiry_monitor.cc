@@ -141,11 +141,12 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryMonitor::Describe(const KeyValueReader& tab
                        ": see 'appendfs archive status'"));
   } else if (std::chrono::abs(report.clock_lag) > kMaxClockLag) {
     const auto lag = std::chrono::duration_cast<std::chrono::seconds>(report.clock_lag);
-    set_problem(v1::ExpiryInfo::CLOCK_BEHIND,
-                StrCat(" is ", DescribePeriod(static_cast<uint64_t>(std::abs(lag.count()))),
-                       lag.count() > 0 ? " behind" : " ahead of",
-                       " the cluster's time, after an outage or a clock jump: if that "
-                       "time is right, run 'appendfs expire --resume'"));
+    set_problem(
+        v1::ExpiryInfo::CLOCK_BEHIND,
+        StrCat(" is ", DurationToString(static_cast<uint64_t>(std::abs(lag.count())) * 1000),
+               lag.count() > 0 ? " behind" : " ahead of",
+               " the cluster's time, after an outage or a clock jump: if that "
+               "time is right, run 'appendfs expire --resume'"));
   }
   info.set_files(report.left.files + report.not_uploaded.files);
   info.set_bytes(report.left.bytes + report.not_uploaded.bytes);

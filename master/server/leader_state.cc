@@ -136,7 +136,6 @@ absl::Status LeaderState::OpenChunks() {
   options.chunk_map_cache = dependencies_.image;
   options.lease = &lease_;
   options.agreed_clock = &clock_;
-  options.masters = &dependencies_.masters;
   APPENDFS_ASSIGN_OR_RETURN(const v1::MasterList masters, GetMasters(*dependencies_.tables));
   options.generation = masters.generation();
   options.on_superseded = dependencies_.on_failure;

@@ -343,9 +343,13 @@ absl::StatusOr<v1::JoinMastersResponse> RoleManager::Join(const v1::JoinMastersR
         StrCat(here ? "this master" : "the new master", " serves at ", here ? address_ : address,
                ", where others cannot reach it: start it with --listen or --advertise "
                "HOST:PORT"));
+  const auto check_may_join = [&](const KeyValueReader& tables) -> absl::Status {
+    APPENDFS_RETURN_IF_ERROR(CheckMayCopyMetadata(tables, caller));
+    return CheckServerRelease(tables, request.version(), StrCat("master ", address));
+  };
   if (List().masters().empty()) {
     if (const auto standalone = context_->leading.Acquire()) {
-      APPENDFS_RETURN_IF_ERROR(CheckMayCopyMetadata(*standalone->context().log.Snapshot(), caller));
+      APPENDFS_RETURN_IF_ERROR(check_may_join(*standalone->context().log.Snapshot()));
       APPENDFS_RETURN_IF_ERROR(CheckFits(request, standalone->context().cluster_uuid, 0));
     }
     // Becoming replicated shuts down the gRPC server that handles this request, so the caller has
@@ -355,7 +359,7 @@ absl::StatusOr<v1::JoinMastersResponse> RoleManager::Join(const v1::JoinMastersR
   }
   absl::MutexLock lock(&changing_);
   APPENDFS_RETURN_IF_ERROR(CheckLeads());
-  APPENDFS_RETURN_IF_ERROR(CheckMayCopyMetadata(*member_->Tables(), caller));
+  APPENDFS_RETURN_IF_ERROR(check_may_join(*member_->Tables()));
   APPENDFS_RETURN_IF_ERROR(CheckFits(request, member_->cluster_uuid(), member_->table_bytes()));
   RaftMember& member = member_->member();
   const v1::ListMastersResponse list = List();

@@ -120,9 +120,8 @@ class RegistryService final : public v1::ServerRegistry::CallbackService {
     FillMasterAddresses(context_.masters, heartbeat_response);
     if (!request->at_rest().empty() && !heartbeat_response.register_again())
       AdviseCompression(context_, *request, heartbeat_response);
-    Caller caller{.protocol = kCurrentProtocol};
-    if (subject)
-      caller = {subject->number, kCurrentProtocol, false, subject->key, subject->key_fingerprint};
+    Caller caller;
+    if (subject) caller = {subject->number, false, subject->key, subject->key_fingerprint};
     if (context_.peers && !heartbeat_response.register_again())
       context_.peers->Record(ServerId(request->server_id()), caller, request->security_number(),
                              request->grant_key());

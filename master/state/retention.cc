@@ -7,7 +7,7 @@
 
 #include "common/open_file_refusal.h"
 #include "common/unfinished_copy.h"
-#include "common/util/plural.h"
+#include "common/util/units.h"
 #include "master/state/directory_policy.h"
 #include "master/state/paths.h"
 #include "master/state/quotas.h"
@@ -37,14 +37,14 @@ absl::StatusOr<std::string> DirectoryPath(const KeyValueReader& tables, InodeId 
 }
 
 // Returns NOT_PERMITTED. Between `before` and `after`, the message has a text such as "'/audit'
-// retains files for 365 days after their last append".
+// retains files for 365d after their last append".
 absl::Status RetentionError(const KeyValueReader& tables, const Retention& retention,
                             std::string_view before, std::string_view after,
                             v1::Error::Detail detail = v1::Error::RETAINED) {
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, DirectoryPath(tables, retention.retained_by));
   const std::string message =
-      StrCat(before, "'", path, "' retains files for ", DescribePeriod(retention.keep_seconds),
-             " after their last append", after);
+      StrCat(before, "'", path, "' retains files for ",
+             DurationToString(retention.keep_seconds * 1000), " after their last append", after);
   return WithDetail(detail, WithPath(path, MakeError(v1::NOT_PERMITTED, message)));
 }
 
@@ -201,7 +201,7 @@ absl::Status CheckMayRemove(const KeyValueReader& tables, InodeId inode, std::st
                         file_status.open()
                             ? StrCat("'", name, "' is still open for appends, and ")
                             : StrCat("'", name, "' is retained for another ",
-                                     DescribePeriod(file_status.left_seconds()), ": "),
+                                     DurationToString(file_status.left_seconds() * 1000), ": "),
                         "");
 }
 
@@ -305,15 +305,6 @@ absl::StatusOr<std::optional<std::string>> FindRetainingPath(const KeyValueReade
   if (retaining.empty()) return std::nullopt;
   APPENDFS_ASSIGN_OR_RETURN(std::string path, DirectoryPath(tables, retaining.front()));
   return std::optional(std::move(path));
-}
-
-std::string DescribePeriod(uint64_t seconds) {
-  constexpr std::pair<uint64_t, std::string_view> kUnits[] = {
-      {86'400, "day"}, {3600, "hour"}, {60, "minute"}};
-  for (const auto& [unit, name] : kUnits)
-    if (seconds % unit == 0 || seconds >= 3 * unit)
-      return Counted((seconds + unit - 1) / unit, name);
-  return Counted(seconds, "second");
 }
 
 }  // namespace appendfs

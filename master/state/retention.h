@@ -92,7 +92,4 @@ absl::Status CheckMayLoseAny(const KeyValueReader& tables);
 // Returns the path of one directory that retains files, or nullopt if there is none.
 absl::StatusOr<std::optional<std::string>> FindRetainingPath(const KeyValueReader& tables);
 
-// Formats a period for error messages, rounded up: "365 days", "36 hours".
-std::string DescribePeriod(uint64_t seconds);
-
 }  // namespace appendfs

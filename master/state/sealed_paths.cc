@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_join.h"
 #include "common/str_cat.h"
+#include "common/util/units.h"
 #include "master/state/retention.h"
 #include "master/state/tree_walk.h"
 #include "master/tables/records.h"
@@ -23,12 +24,12 @@ absl::Status CheckNotSealedAndRetained(const KeyValueReader& tables, const v1::I
   if (!file_status.sealed() || file_status.left_seconds() == 0) return absl::OkStatus();
   return WithDetail(
       v1::Error::RETAINED,
-      WithPath(
-          shown,
-          MakeError(
-              v1::NOT_PERMITTED,
-              StrCat("'", shown, "' is sealed and retained, so it keeps its path for another ",
-                     DescribePeriod(file_status.left_seconds()), ": link or copy it instead"))));
+      WithPath(shown,
+               MakeError(
+                   v1::NOT_PERMITTED,
+                   StrCat("'", shown, "' is sealed and retained, so it keeps its path for another ",
+                          DurationToString(file_status.left_seconds() * 1000),
+                          ": link or copy it instead"))));
 }
 
 absl::Status CheckNoSealedFileBelow(const KeyValueReader& tables, InodeId directory,

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/protocol.h"
+#include "proto/master_calls.pb.h"
 
 namespace appendfs {
 namespace {
@@ -60,6 +61,19 @@ void RewriteAsAdvertised(google::protobuf::MessageLite& message) {
     std::abort();
   }
   protocol_emulator = &emulator;
+}
+
+// The master leaves the plan of inode 0 empty, so the client searches one file after the other.
+void WithholdPlans(google::protobuf::MessageLite& message) {
+  auto* const call = dynamic_cast<v1::MasterCall*>(&message);
+  if (call == nullptr || !call->has_plan_search()) return;
+  for (uint64_t& inode : *call->mutable_plan_search()->mutable_directories()) inode = 0;
+  for (uint64_t& inode : *call->mutable_plan_search()->mutable_files()) inode = 0;
+}
+
+[[gnu::constructor]] void InstallPlanWithholder() {
+  static constexpr ProtocolEmulator kEmulator{kLowestProtocol, kCurrentProtocol, WithholdPlans};
+  if (std::getenv("APPENDFS_WITHOUT_PLANS") != nullptr) protocol_emulator = &kEmulator;
 }
 
 }  // namespace

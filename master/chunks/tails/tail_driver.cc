@@ -193,12 +193,11 @@ void TailDriver::OnFull(OpenChunk& chunk, const v1::ServerEvent& event) {
                            std::move(ended));
 }
 
-bool TailDriver::HasManySilentSpools(const KeyValueReader& tables,
-                                     const v1::ChunkRecord& parked) const {
+bool TailDriver::HasManySilentSpools(const v1::ChunkRecord& parked) const {
   const auto silent = std::ranges::count_if(parked.memory().clients(), [this](const auto& entry) {
     return cluster_.sessions().IsSilentSpool(ClientId(entry.client_id()));
   });
-  return silent > kMaxSilentSpoolsInParkedChunk && AllowsDormantEntries(tables).value_or(false);
+  return silent > kMaxSilentSpoolsInParkedChunk;
 }
 
 void TailDriver::ReadInode(InodeId inode, std::vector<ClientId> writers) {
@@ -218,8 +217,7 @@ void TailDriver::ReadInode(InodeId inode, std::vector<ClientId> writers) {
     const bool at_rest =
         record.ok() && *record && (*record)->tail_handle() && !(*record)->tail_sealed();
     if (at_rest) tail = FindChunk(*tables, ChunkHandle((*record)->tail_handle()));
-    const bool replaces_tail =
-        at_rest && tail.ok() && *tail && HasManySilentSpools(*tables, **tail);
+    const bool replaces_tail = at_rest && tail.ok() && *tail && HasManySilentSpools(**tail);
     absl::StatusOr<DormantMoves> moves = DormantMoves();
     if (record.ok() && *record && !at_rest)
       moves = PlanDormantMoves(

@@ -65,7 +65,7 @@ class TailDriver final : private TailOpener::Host {
   void Recover(OpenChunk& chunk, std::string_view why, bool full) override CLUSTER_LOCKED;
   void ReadInode(InodeId inode, std::vector<ClientId> writers) override;
   // Returns true if a new chunk would have a much smaller dedup table than this parked one.
-  bool HasManySilentSpools(const KeyValueReader& tables, const v1::ChunkRecord& parked) const;
+  bool HasManySilentSpools(const v1::ChunkRecord& parked) const;
   // Returns the capacity for the file's next chunk. `within_quota` is the result of CheckQuota.
   absl::StatusOr<uint64_t> AdmitGrowth(const v1::InodeRecord& file, std::span<const Quota> quotas,
                                        const absl::Status& within_quota) CLUSTER_LOCKED;

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "common/util/units.h"
 #include "master/state/directory_policy.h"
 #include "master/state/ops/operation.h"
 #include "master/state/paths.h"
@@ -21,10 +22,10 @@ constexpr uint64_t kMaxRetentionSeconds = 100ull * 366 * 24 * 3600;
 std::string DescribeWeakening(const v1::QuotaRecord& before, const v1::QuotaRecord& after) {
   if (before.keep_seconds() == 0) return "";
   if (after.keep_seconds() < before.keep_seconds())
-    return StrCat("retains files for ", DescribePeriod(before.keep_seconds()));
+    return StrCat("retains files for ", DurationToString(before.keep_seconds() * 1000));
   const uint64_t sealed = before.seal_after_seconds();
   if (sealed != 0 && (after.seal_after_seconds() == 0 || after.seal_after_seconds() > sealed))
-    return StrCat("seals files after ", DescribePeriod(sealed));
+    return StrCat("seals files after ", DurationToString(sealed * 1000));
   return "";
 }
 

@@ -19,8 +19,8 @@ TEST_F(RetentionTest, File_CannotBeRemovedBeforeItExpires) {
   FileOf(kRoot, "new");
   const v1::MetaResult refused = ns_.Run(ns_.UnlinkOp(below_, "a.log"));
   EXPECT_EQ(refused.error().reason(), v1::NOT_PERMITTED);
-  EXPECT_THAT(refused.error().message(), HasSubstr("'a.log' is retained for another 100 seconds"));
-  EXPECT_THAT(refused.error().message(), HasSubstr("'/audit' retains files for 100 seconds"));
+  EXPECT_THAT(refused.error().message(), HasSubstr("'a.log' is retained for another 1m40s"));
+  EXPECT_THAT(refused.error().message(), HasSubstr("'/audit' retains files for 1m40s"));
   const std::vector<v1::MetaOp> attempts = {
       ns_.RenameOp(below_, "a.log", kRoot, "away"),
       ns_.RenameOp(kRoot, "new", below_, "a.log"),
@@ -403,14 +403,6 @@ TEST_F(RetentionTest, List_ReportsPoliciesAndTheStatusOfAFile) {
   EXPECT_TRUE(list.file().sealed());
   EXPECT_FALSE(list.file().open());
   EXPECT_EQ(list.file().left_seconds(), 71u);
-}
-
-TEST(DescribePeriod, RoundsUpAndPrefersWhatDivides) {
-  EXPECT_EQ(DescribePeriod(kYear), "365 days");
-  EXPECT_EQ(DescribePeriod(kYear - 5), "365 days");
-  EXPECT_EQ(DescribePeriod(36 * 3600), "36 hours");
-  EXPECT_EQ(DescribePeriod(60), "1 minute");
-  EXPECT_EQ(DescribePeriod(61), "61 seconds");
 }
 
 }  // namespace

@@ -66,7 +66,7 @@ def test_the_refusal_says_why(audited: Cluster) -> None:
     write(audited.m / "audit" / "why", b"line\n")
     said = audited.cli("rm", "/audit/why", check=False)
     assert said.returncode == REFUSED and said.stderr.count("\n") == 1
-    assert "why" in said.stderr and "'/audit' retains files for 365 days" in said.stderr
+    assert "why" in said.stderr and "'/audit' retains files for 365d" in said.stderr
 
 
 def test_an_empty_log_stays_while_its_writer_has_it_open(audited: Cluster) -> None:
