@@ -18,18 +18,15 @@
 namespace appendfs {
 namespace {
 
-// A lookup that opens a file without requesting a page returns all its chunks, so it only opens
-// files with fewer chunks than this limit.
-constexpr uint32_t kMaxChunksInLookup = 100;
 // How long a create waits for the first chunk. A client that creates a file for appending would
 // request that chunk next, so it loses nothing by waiting here.
 constexpr Duration kFirstChunkTimeout = std::chrono::milliseconds(300);
 constexpr size_t kRemovedInodesPerInvalidation = 256;
 
-// Returns true for a regular file that is empty, or has an unsealed last chunk and a small plan.
-bool MayOpenInLookup(const v1::LookupRequest& request, const v1::Entry& entry) {
-  if (entry.has_tail()) return request.has_page() || entry.tail().index() < kMaxChunksInLookup;
-  return entry.attributes().type() == v1::REGULAR && entry.attributes().sealed_bytes() == 0;
+// Returns true for a regular file that is empty, or has an unsealed last chunk.
+bool MayOpenInLookup(const v1::Entry& entry) {
+  return entry.has_tail() ||
+         (entry.attributes().type() == v1::REGULAR && entry.attributes().sealed_bytes() == 0);
 }
 
 void RecordHost(const LeaderContext& context, uint64_t client, std::string_view host,
@@ -213,12 +210,12 @@ absl::StatusOr<v1::Entry> ClientStream::Lookup(CallContext& call_context,
   absl::StatusOr<v1::Entry> entry =
       call_context.watched ? LookupWatched(call_context, request) : calls_.Read(request);
   if (request.open() && HasReason(entry.status(), v1::NO_ENTRY)) Expect(request);
-  if (!request.open() || !entry.ok() || !MayOpenInLookup(request, *entry)) return entry;
+  if (!request.open() || !entry.ok() || !MayOpenInLookup(*entry)) return entry;
   v1::OpenRequest open;
   open.set_client_id(request.client_id());
   open.set_sender_id(request.sender_id());
   open.set_inode(entry->attributes().inode());
-  if (request.has_page()) *open.mutable_page() = request.page();
+  *open.mutable_page() = request.page();
   absl::StatusOr<v1::FilePlan> plan = Open(open);
   if (!plan.ok()) return entry;  // the client gets the error when it opens the file
   if (!plan->appendable()) calls_.BeginTail(ClientId(request.client_id()), InodeId(open.inode()));

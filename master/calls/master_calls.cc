@@ -423,8 +423,7 @@ absl::StatusOr<v1::FilePlan> MasterCalls::DoOpen(const v1::OpenRequest& request)
     context_.open_inodes.CloseAll(client);
     return live;
   }
-  absl::StatusOr<v1::FilePlan> plan =
-      reads_.ReadPlan(inode, request.has_page() ? &request.page() : nullptr);
+  absl::StatusOr<v1::FilePlan> plan = reads_.ReadPlan(inode, request.page());
   if (!plan.ok() && !HasReason(plan.status(), v1::INPUT_OUTPUT))
     context_.open_inodes.Close(client, inode);
   if (plan.ok() && IsSuccessor(plan->attributes()))

@@ -149,19 +149,15 @@ absl::StatusOr<v1::StatFsResponse> MasterReads::Read(const v1::StatFsRequest& re
   return response;
 }
 
-absl::StatusOr<v1::FilePlan> MasterReads::ReadPlan(InodeId inode, const v1::ChunkPage* page,
-                                                   uint32_t from_index) const {
-  APPENDFS_ASSIGN_OR_RETURN(
-      v1::FilePlan plan, page != nullptr ? GetPlanPage(CountedSnapshot(context_), inode, *page)
-                                         : GetPlan(CountedSnapshot(context_), inode, from_index));
+absl::StatusOr<v1::FilePlan> MasterReads::ReadPlan(InodeId inode, const v1::ChunkPage& page) const {
+  APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, GetPlanPage(CountedSnapshot(context_), inode, page));
   FillChunks(plan);
   return plan;
 }
 
 absl::StatusOr<v1::FilePlan> MasterReads::Read(const v1::GetPlanRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
-  return ReadPlan(InodeId(request.inode()), request.has_page() ? &request.page() : nullptr,
-                  request.from_index());
+  return ReadPlan(InodeId(request.inode()), request.page());
 }
 
 }  // namespace appendfs

@@ -21,10 +21,8 @@ class MasterReads {
   APPENDFS_FOR_EACH_READ(APPENDFS_DECLARE_READ)
 #undef APPENDFS_DECLARE_READ
 
-  // Serves the GetPlan RPC, but does not check for a session. If `page` is null, returns all chunks
-  // from `from_index` on.
-  absl::StatusOr<v1::FilePlan> ReadPlan(InodeId inode, const v1::ChunkPage* page,
-                                        uint32_t from_index = 0) const;
+  // Serves the GetPlan RPC, but does not check for a session.
+  absl::StatusOr<v1::FilePlan> ReadPlan(InodeId inode, const v1::ChunkPage& page) const;
   // Fills in the replica addresses of the entry's last chunk, if it has one. The client will
   // need that chunk's length, so a queued recovery of it starts now.
   void FillTail(v1::Entry& entry) const;

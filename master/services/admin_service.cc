@@ -106,9 +106,7 @@ class AdminService final : public v1::Admin::CallbackService {
     v1::GetFileResponse response;
     *response.mutable_attributes() = entry.attributes();
     if (entry.attributes().type() != v1::REGULAR) return response;
-    APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, request.has_page()
-                                                     ? GetPlanPage(*tables, inode, request.page())
-                                                     : GetPlan(*tables, inode, 0));
+    APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, GetPlanPage(*tables, inode, request.page()));
     response.set_more(plan.has_last_chunk());
     AddOpeners(*tables, response);
     tables.reset();  // do not hold the snapshot while waiting for chunkservers

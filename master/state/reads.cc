@@ -98,17 +98,6 @@ absl::StatusOr<v1::FilePlan> PlanWithoutChunks(const KeyValueReader& tables,
   return plan;
 }
 
-absl::StatusOr<v1::FilePlan> GetPlan(const KeyValueReader& tables, InodeId inode,
-                                     uint32_t from_index) {
-  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetInode(tables, inode));
-  APPENDFS_ASSIGN_OR_RETURN(v1::FilePlan plan, PlanWithoutChunks(tables, record));
-  APPENDFS_RETURN_IF_ERROR(ScanChunksOf(tables, inode, from_index, [&](v1::ChunkRecord& chunk) {
-    *plan.add_chunks() = std::move(*chunk.mutable_chunk());
-    return true;
-  }));
-  return plan;
-}
-
 absl::StatusOr<InodeId> ResolvePath(const KeyValueReader& tables, std::string_view path) {
   if (!path.starts_with('/'))
     return MakeError(v1::INVALID, StrCat("'", path, "': a path starts with '/'"));

@@ -42,10 +42,6 @@ absl::StatusOr<v1::ReadDirectoryResponse> ReadDirectoryPage(
 // Returns the plan of a regular file, except for its chunks.
 absl::StatusOr<v1::FilePlan> PlanWithoutChunks(const KeyValueReader& tables,
                                                const v1::InodeRecord& record);
-// Returns a regular file's attributes and all its chunks from `from_index` on, for clients that do
-// not request pages (chunk_pages.h).
-absl::StatusOr<v1::FilePlan> GetPlan(const KeyValueReader& tables, InodeId inode,
-                                     uint32_t from_index);
 
 // Returns the inode at an absolute path. Symlinks are not followed.
 absl::StatusOr<InodeId> ResolvePath(const KeyValueReader& tables, std::string_view path);

@@ -4,7 +4,9 @@
 #include <cstdio>
 
 #include "chunkserver/store/core/store_core.h"
+#include "master/state/chunk_pages.h"
 #include "master/state/reads.h"
+#include "master/tables/records.h"
 #include "tests/sim/invariant_checker.h"
 #include "tests/sim/master_node.h"
 #include "tests/sim/server_node.h"
@@ -111,7 +113,11 @@ uint64_t History::PromisedEnd(uint32_t file) const {
 // run.
 void History::CheckDurable(const RecordId& id, uint64_t offset) {
   const std::string& bytes = records_.at(id).bytes;
-  auto plan = GetPlan(world_.Tables(), world_.checker->FileAt(files_.at(id.file).inode, offset), 0);
+  const InodeId inode = world_.checker->FileAt(files_.at(id.file).inode, offset);
+  v1::ChunkPage page;
+  if (const auto file = GetInode(world_.Tables(), inode); file.ok())
+    page.set_offset(offset - file->attributes().log_offset());
+  auto plan = GetPlanPage(world_.Tables(), inode, page);
   if (!plan.ok()) return world_.kernel.Fail(StrCat("no plan: ", plan.status().message()));
   offset -= plan->attributes().log_offset();
   const v1::Chunk* chunk = nullptr;

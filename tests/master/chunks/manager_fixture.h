@@ -13,6 +13,7 @@
 #include "master/base/session_table.h"
 #include "master/chunks/cluster/chunk_caching_tables.h"
 #include "master/chunks/manager/chunk_manager_impl.h"
+#include "master/state/chunk_pages.h"
 #include "master/state/format.h"
 #include "master/state/ops/namespace_state_machine.h"
 #include "master/state/reads.h"
@@ -263,7 +264,7 @@ class ManagerTest : public testing::Test {
     }
   }
   v1::FilePlan Plan(InodeId inode) {
-    auto plan = GetPlan(*tables_->Snapshot(), inode, 0);
+    auto plan = GetPlanPage(*tables_->Snapshot(), inode, {});
     EXPECT_TRUE(plan.ok()) << plan.status();
     for (v1::Chunk& chunk : *plan->mutable_chunks()) manager_->FillLocations(chunk);
     return *plan;

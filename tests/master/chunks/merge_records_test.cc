@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "master/state/chunk_pages.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 #include "tests/master/state/tiny_namespace.h"
@@ -16,7 +17,7 @@ class MergeRecordsTest : public ::testing::Test {
   MergeRecordsTest() { file_ = ns_.Make(kRoot, "f"); }
 
   v1::Entry EntryNow() { return GetEntry(ns_.tables(), InodeId(file_)).value(); }
-  v1::FilePlan PlanNow() { return GetPlan(ns_.tables(), InodeId(file_), 0).value(); }
+  v1::FilePlan PlanNow() { return GetPlanPage(ns_.tables(), InodeId(file_), {}).value(); }
   // Creates sealed chunks of 10 bytes each, followed by an open one.
   std::vector<uint64_t> MakeChunks(int sealed) {
     std::vector<uint64_t> handles = {ns_.Allocate(file_)};

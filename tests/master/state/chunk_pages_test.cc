@@ -109,7 +109,11 @@ TEST_F(ChunkPagesTest, EveryOffset_FindsItsChunkDespiteGapsInTheIndices) {
   Merge(27, 29);
   for (const bool is_sealed : {false, true}) {
     if (is_sealed) ns_.Seal(handles_.back(), 10);
-    const v1::FilePlan all = GetPlan(ns_.tables(), InodeId(file_), 0).value();
+    v1::FilePlan all;
+    ASSERT_TRUE(ScanChunksOf(ns_.tables(), InodeId(file_), 0, [&all](v1::ChunkRecord& record) {
+                  *all.add_chunks() = record.chunk();
+                  return true;
+                }).ok());
     for (uint64_t offset = 0; offset < 330; ++offset) {
       uint64_t expected = 0;
       for (const v1::Chunk& chunk : all.chunks())

@@ -1,5 +1,6 @@
 #include <gmock/gmock.h>
 
+#include "master/state/chunk_pages.h"
 #include "tests/master/state/tiny_namespace.h"
 
 namespace appendfs {
@@ -12,7 +13,7 @@ class ChunkRecordsTest : public ::testing::Test {
   ChunkRecordsTest() { file_ = ns_.Make(kRoot, "f"); }
 
   v1::Entry EntryNow() { return GetEntry(ns_.tables(), InodeId(file_)).value(); }
-  v1::FilePlan PlanNow() { return GetPlan(ns_.tables(), InodeId(file_), 0).value(); }
+  v1::FilePlan PlanNow() { return GetPlanPage(ns_.tables(), InodeId(file_), {}).value(); }
   v1::ChunkRecord ChunkNow(uint64_t handle) {
     return GetChunk(ns_.tables(), ChunkHandle(handle)).value().value_or(v1::ChunkRecord());
   }
@@ -59,7 +60,6 @@ TEST_F(ChunkRecordsTest, Roll_SealsAndContinuesInANewChunk) {
   EXPECT_EQ(plan.chunks(1).handle(), second);
   EXPECT_EQ(plan.chunks(1).index(), 1u);
   EXPECT_EQ(plan.chunks(1).base_offset(), 400u);
-  EXPECT_EQ(GetPlan(ns_.tables(), InodeId(file_), 1)->chunks_size(), 1);
 }
 
 TEST_F(ChunkRecordsTest, DedupTable_IsStoredOnlyUntilTheNextChunkHasIt) {
@@ -296,10 +296,10 @@ TEST_F(ChunkRecordsTest, ScanChunks_VisitsEveryFilesChunks) {
 }
 
 TEST_F(ChunkRecordsTest, Plan_OfWhatIsNoFile_IsRefused) {
-  EXPECT_EQ(ReasonOf(GetPlan(ns_.tables(), kRootInode, 0).status()), v1::IS_DIRECTORY);
+  EXPECT_EQ(ReasonOf(GetPlanPage(ns_.tables(), kRootInode, {}).status()), v1::IS_DIRECTORY);
   uint64_t fifo = ns_.Make(kRoot, "p", v1::FIFO);
-  EXPECT_EQ(ReasonOf(GetPlan(ns_.tables(), InodeId(fifo), 0).status()), v1::INVALID);
-  EXPECT_EQ(ReasonOf(GetPlan(ns_.tables(), InodeId(999), 0).status()), v1::NO_ENTRY);
+  EXPECT_EQ(ReasonOf(GetPlanPage(ns_.tables(), InodeId(fifo), {}).status()), v1::INVALID);
+  EXPECT_EQ(ReasonOf(GetPlanPage(ns_.tables(), InodeId(999), {}).status()), v1::NO_ENTRY);
 }
 
 }  // namespace

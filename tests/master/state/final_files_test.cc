@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "master/state/chunk_pages.h"
 #include "master/state/reads.h"
 #include "master/state/retention_list.h"
 #include "tests/master/state/retention_fixture.h"
@@ -11,7 +12,9 @@ namespace {
 
 class FinalFilesTest : public RetentionTest {
  protected:
-  v1::FilePlan PlanOf(uint64_t file) { return GetPlan(ns_.tables(), InodeId(file), 0).value(); }
+  v1::FilePlan PlanOf(uint64_t file) {
+    return GetPlanPage(ns_.tables(), InodeId(file), {}).value();
+  }
   std::optional<uint64_t> FinalSizeOf(uint64_t file) {
     return FinalSize(ns_.tables(), GetInode(ns_.tables(), InodeId(file)).value()).value();
   }

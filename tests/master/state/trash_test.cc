@@ -4,6 +4,7 @@
 
 #include <gmock/gmock.h>
 
+#include "master/state/chunk_pages.h"
 #include "master/state/directory_policy.h"
 #include "master/state/expiry_rules.h"
 #include "master/state/paths.h"
@@ -179,7 +180,7 @@ TEST_F(TrashTest, Restore_ComesBackAsItWas) {
   EXPECT_EQ(after.ctime_ns(), ns_.now());
   after.set_ctime_ns(before.ctime_ns());
   EXPECT_EQ(after.SerializeAsString(), before.SerializeAsString());
-  EXPECT_EQ(GetPlan(ns_.tables(), InodeId(file), 0)->chunks_size(), 1);
+  EXPECT_EQ(GetPlanPage(ns_.tables(), InodeId(file), {})->chunks_size(), 1);
   EXPECT_TRUE(Trashed().empty());
   EXPECT_EQ(Restore(file).error().reason(), v1::NO_ENTRY) << "it is not in the trash any more";
 }
