@@ -180,8 +180,6 @@ class World:
             raise NotApplicable(result.stderr.strip())
         if result.returncode not in (0, UNHEALTHY):
             self.is_in_doubt = True
-            if self.faults and "needs all masters" in result.stderr:  # it changes their format
-                raise NotApplicable(result.stderr.strip())
             raise OSError(errno.EIO, f"appendfs {arguments[0]}: {result.stderr.strip()}")
         return str(result.stdout + result.stderr)
 

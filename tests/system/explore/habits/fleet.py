@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import STAGE, Cluster
+from cluster import Cluster
 from explore.habits.link import Link, in_namespace, running_link
 from harness.logger_mount import LoggerMount, logger_mount
 
@@ -26,7 +26,7 @@ class Fleet:
     host: LoggerMount
     guest: LoggerMount  # it may only append, and its owner is the service's user
     follower: LoggerMount  # its timeout passes many times in a long outage
-    locker: LoggerMount  # with `local_lock`, if the release has that option
+    locker: LoggerMount  # with `local_lock`
     plain: LoggerMount  # without `logger`, so its programs wait in an outage
     # The oracle reads through a third mount, because a lookup changes what a mount knows.
     observer: Path
@@ -50,14 +50,12 @@ def running_fleet() -> Iterator[Fleet]:
         cluster.cli(*EXPIRY_RULE)
         rights = ("--directory", TOP, "--rights", "append", "--owner", f"{SERVICE}:{SERVICE}")
         cluster.join(cluster.cli("admin", "invite", "mount", *rights).stdout, "guest")
-        program = (STAGE / "sbin" / "mount.appendfs").read_bytes()
-        local_lock = ",local_lock" * (b"local_lock\0" in program)
         with in_namespace(link.host_namespace):
             host, guest, follower, locker = [stack.enter_context(mount) for mount in (
                 logger_mount(cluster, "host", TOP, options=HOST_OPTIONS),
                 logger_mount(cluster, "guest", identity="guest"),
                 logger_mount(cluster, "follower", TOP, options="timeout=5s"),
-                logger_mount(cluster, "locker", TOP, options=HOST_OPTIONS + local_lock),
+                logger_mount(cluster, "locker", TOP, options=f"{HOST_OPTIONS},local_lock"),
             )]
             point = stack.enter_context(cluster.mounted(HOST_OPTIONS, TOP))
         plain = LoggerMount(cluster, point, cluster.json("mount-stats", point)["pid"])

@@ -26,10 +26,10 @@ def print_lines(follower: appendfs.Follower, path: str, limit: int | None = None
 
 
 def print_gaps(follower: appendfs.Follower, known: int = 0) -> int:
-    """Returns the number of gaps. The library of release 0.3.0 at most counts them."""
+    """Returns the number of gaps. The follower of a single file has none."""
     gaps = getattr(follower, "gaps", 0)
     for number in range(known, gaps):
-        print(getattr(follower, "gap_message", "gap {}".format)(number), file=sys.stderr)
+        print(getattr(follower, "gap_message")(number), file=sys.stderr)
     return gaps
 
 
