@@ -6,13 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from cluster import PATIENCE
+from cluster import APPENDFS, PATIENCE, environment
 from harness.fleet import WWW_DATA, Fleet
 from harness.joined_host import problems
 from harness.logger_mount import logger_mount
 from harness.logs import contents
 from promises.make_stored_hosts import (
-    DELIVERED, KILLED, RETIRED, ROTATED_AT, STOPPED, WRITTEN, log_lines,
+    DELIVERED, EACH_BYTES, KILLED, POOL, POOL_HOST, POOL_READER, RETIRED, ROTATED_AT, STOPPED,
+    WRITTEN, log_lines,
 )
 from promises.make_stored_rotated import lines
 from promises.stored_cluster import MADE_AT, RELEASES, StoredCluster, private_network
@@ -20,16 +21,17 @@ from tools import run, wait_until
 
 pytestmark = pytest.mark.several_masters
 
+ARCHIVES = [path for release in RELEASES for path in release.glob("hosts.tar.xz")]
+WITH_POOL = [path for path in ARCHIVES if path.parent.name != "0.5.0"]
 
-@pytest.mark.parametrize(
-    "stored", [path for release in RELEASES for path in release.glob("hosts.tar.xz")],
-    ids=lambda path: path.parent.name,
-)
+
+@pytest.mark.parametrize("stored", ARCHIVES, ids=lambda path: path.parent.name)
 def test_hosts_keep_their_directories_and_lines(stored: Path) -> None:
     with private_network(), contextlib.closing(StoredCluster(stored, MADE_AT)) as cluster:
         wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
         assert all(name in problems(cluster, "unsafe-guests") for name in (KILLED, STOPPED))
-        wait_until(lambda: [one["max_files"] for one in cluster.json("quota", "ls")] == [10**6] * 3)
+        quotas = [10**6] * (4 if stored in WITH_POOL else 3)
+        wait_until(lambda: [one["max_files"] for one in cluster.json("quota", "ls")] == quotas)
         ends = {KILLED: WRITTEN, STOPPED: DELIVERED, RETIRED: DELIVERED}
         for name in KILLED, STOPPED:
             with logger_mount(cluster, name, identity=name, options="local_lock") as host:
@@ -55,3 +57,23 @@ def test_hosts_keep_their_directories_and_lines(stored: Path) -> None:
         with Fleet(cluster).host("web4") as host:  # also sets today's rules
             assert not list(host.point.glob("app.log*"))
         assert cluster.json("admin", "fsck", "--read")["well"]
+
+
+@pytest.mark.parametrize("stored", WITH_POOL, ids=lambda path: path.parent.name)
+def test_pool_keeps_its_limit_its_host_and_its_reader(stored: Path) -> None:
+    with private_network(), contextlib.closing(StoredCluster(stored, MADE_AT)) as cluster:
+        wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
+        rules = cluster.json("expire", POOL)["directories"]
+        assert [one["each_bytes"] for one in rules if one["path"] == POOL] == [EACH_BYTES]
+        identities = {one["name"]: one for one in cluster.json("admin", "identities")["identities"]}
+        assert identities[POOL_HOST]["host_state"] == "stopped"  # and not yet retired
+        with logger_mount(cluster, POOL_HOST, identity=POOL_HOST) as host:
+            assert (host.point / "auth.log").read_text() == lines("auth.log", 0, 1)
+            log_lines(host, DELIVERED, WRITTEN)
+            cluster.cli("umount", "--wait", "1m", host.point)
+
+        reader = environment(APPENDFS_MASTER=cluster.master, **cluster.identity(POOL_READER))
+        log = run(APPENDFS, "cat", f"/{POOL_HOST}/app.log", env=reader)
+        assert log.stdout == lines(POOL_HOST, 0, WRITTEN)
+        private = run(APPENDFS, "cat", f"/{POOL_HOST}/auth.log", env=reader, check=False)
+        assert not private.stdout and "permission denied" in private.stderr.lower()
