@@ -1,8 +1,8 @@
 # Sourced by ./dev: the tests that are too slow for CI, mostly on other distributions and processors.
 
 MATRIX_JOBS=(faults runbooks client packages upgrade mount systemd containers kubelet trixie latest arm64)
-# The previous release, 0.5.0.
-UPGRADE_FROM=752ab32e
+# The previous release, 0.6.0.
+UPGRADE_FROM=010cd7c3
 
 matrix_tests() {
   APPENDFS_MATRIX=1 pytest_system "matrix-$1" "tests/system/matrix/test_$1.py" ''
@@ -60,7 +60,10 @@ matrix_packages() {
 # in_previous_release COMMAND...: runs `./dev COMMAND...` in a tree of that release.
 in_previous_release() {
   local previous=$BUILD-previous
+  # The sources get the time of their commit, so Ninja would keep the objects of an earlier release.
+  [ -e "$previous/.$UPGRADE_FROM" ] || rm -rf "$previous"
   mkdir -p "$previous"
+  touch "$previous/.$UPGRADE_FROM"
   git archive "$UPGRADE_FROM" | tar -x -C "$previous"
   (
     cd "$previous" || exit

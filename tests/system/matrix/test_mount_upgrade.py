@@ -1,7 +1,7 @@
-"""The daemon of a 0.3.0 mount is upgraded while programs have rotated logs open.
+"""A mount's daemon is upgraded from the previous release while programs have rotated logs open.
 
-That release gives the kernel one node for a rotated file and for its log, and the new daemon
-inherits those nodes. APPENDFS_RELEASED_STAGE names the release's installed tree.
+The new daemon inherits the nodes that the old one has given to the kernel.
+APPENDFS_RELEASED_STAGE names the release's installed tree.
 """
 
 import contextlib
@@ -43,7 +43,7 @@ def test_writers_of_rotated_logs_go_on(
 
     def stream() -> None:
         while not is_upgraded.is_set() and len(written["append.log"]) < MAX_LINES:
-            write_line(*descriptors)
+            write_line(*written)
 
     def rotate_all() -> list[str]:
         host.await_drained()
@@ -65,7 +65,6 @@ def test_writers_of_rotated_logs_go_on(
         if is_listed:
             run("ls", "-l", host.point)
 
-        # The old daemon refuses to open the bind mount by now, so only the descriptors stream.
         install(STAGE, program)
         with ThreadPoolExecutor(1) as pool:
             streaming = pool.submit(stream)

@@ -1,6 +1,7 @@
-"""A fleet's cluster goes from the previous release to this one and back, as
-docs/operations/upgrade.md describes, while two hosts log and readers of both releases follow.
-The hosts share a log, or each has its own directory.
+"""A fleet's cluster is upgraded from the previous release, as docs/operations/upgrade.md
+describes: up to the last master, back again, and then until the cluster version is raised.
+Meanwhile two hosts log, and readers of both releases follow. The hosts share a log, or each has its
+own directory.
 
 APPENDFS_RELEASED_STAGE names the release's installed tree.
 """
@@ -17,8 +18,12 @@ import pytest
 
 from cluster import PATIENCE, STAGE, environment
 from harness.logger_mount import LoggerMount, logger_mount
+from harness.logs import append_synced
 from harness.processes import daemon_of
-from harness.versions import MixedCluster, install
+from harness.versions import (
+    CURRENT_CLUSTER_VERSION, MixedCluster, await_cluster_version, await_refusal, check_features,
+    elect, install, use_features,
+)
 from tools import daemon, run, wait_until
 
 SERVICE_USER = 1001
@@ -79,9 +84,9 @@ class Load:
     def rotate_and_ship(self, stage: Path) -> None:
         self.await_lines()
         for log in self.logs:
-            wait_until(lambda: self.cluster.cli("cat", log).stdout, PATIENCE)
+            wait_until(lambda: self.cluster.cli_of(stage, "cat", log).stdout, PATIENCE)
             # A new leader refuses this until the clients have reported their open files.
-            wait_until(lambda: self.cluster.cli("rotate", log, "--now"), PATIENCE)
+            wait_until(lambda: self.cluster.cli_of(stage, "rotate", log, "--now"), PATIENCE)
         self.ship(stage)
 
     def by_log(self, output: str) -> list[str]:
@@ -94,44 +99,76 @@ class Load:
             assert service.returncode == 0
 
 
-def replace_servers(cluster: MixedCluster, stage: Path) -> Iterator[None]:
-    """Yields after each restart, and under a leader of each release while the masters are mixed."""
+def replace_servers(cluster: MixedCluster, stage: Path, masters: list[str]) -> Iterator[None]:
+    """Restarts all chunkservers and these masters. Yields after each restart, and under a leader of
+    each release while the masters are mixed. The last of all masters is always replaced last."""
     cluster.installed = stage
-    masters = cluster.names_of("master")
+    last = cluster.names_of("master")[-1]
     for name in cluster.names_of("chunkserver") + masters:
         cluster.restart_when_healthy(name)
         yield
-        for leader in (name, masters[-1]) if name in masters[:-1] else ():
-            cluster.elect(leader)
+        for leader in (last, name) if name in masters and name != last else ():
+            elect(cluster, leader)
             yield
 
 
-def prepare_logs(cluster: MixedCluster, per_host: bool) -> list[str]:
+def prepare_logs(cluster: MixedCluster, released: Path, per_host: bool) -> list[str]:
     """Enrols the hosts as the previous release recommends, and returns the paths of their logs."""
-    options = ["--directory", "/hosts", "--per-host", "--rights", "append",
-               "--owner", f"{SERVICE_USER}:{SERVICE_USER}"] if per_host else []
-    token = cluster.cli("admin", "invite", "mount", "--uses", "2", *options).stdout
+    options = ["--directory", "/hosts", "--per-host", "--rights", "append"] if per_host else []
+    token = cluster.cli_of(released, "admin", "invite", "mount", "--uses", "2", *options).stdout
     for name in HOSTS:
         cluster.join(token, name)
     directories = [f"hosts/{name}/web" for name in HOSTS] if per_host else ["web"]
     run("install", "-d", "-o", str(SERVICE_USER), *(cluster.m / one for one in directories))
-    top = "/hosts" if per_host else "/web"
-    cluster.cli("rotate", top, "--above", "1G")
-    cluster.cli("expire", top, "--after", "30d", "--yes")
+    top, limit = ("/hosts", ["--above", "20G", "--each"]) if per_host else ("/web", [])
+    cluster.cli_of(released, "rotate", top, "--above", "1G")
+    cluster.cli_of(released, "expire", top, "--after", "30d", *limit, "--yes")
     return [f"/{one}/app.log" for one in directories]
 
 
-@pytest.mark.seconds(900)
+def upgrade_mount(host: LoggerMount, program: Path) -> None:
+    install(STAGE, program)
+    host.cluster.cli("mount-restart", host.point)
+    assert program.samefile(f"/proc/{daemon_of(host.keeper)}/exe")
+
+
+def check_released_servers_are_refused(cluster: MixedCluster, released: Path, load: Load) -> None:
+    """Each of them works again with this release."""
+    appendfs = released / "bin" / "appendfs"
+    await_refusal(cluster, "cs1", "cluster version", appendfs)
+    wait_until(lambda: cluster.admin_status()["servers_alive"] == 2, PATIENCE)
+    load.await_lines()
+    assert cluster.admin_status()["servers_alive"] == 2
+    cluster.restart("cs1")
+    cluster.wait_healthy()
+
+    # A follower's tables have the new format only when it has caught up.
+    wait_until(lambda: not any(one["entries_behind"] for one in cluster.master_states().values()),
+               PATIENCE)
+    await_refusal(cluster, "master1", f"the metadata has format {CURRENT_CLUSTER_VERSION}",
+                  appendfs)
+    wait_until(lambda: cluster.process("master1")["state"] == "dead", PATIENCE)
+    load.rotate_and_ship(released)
+    cluster.restart("master1")
+    wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
+    elect(cluster, "master1")
+    await_cluster_version(cluster)
+
+
+@pytest.mark.seconds(1200)
 @pytest.mark.parametrize("per_host", [False, True], ids=["shared", "per-host"])
 def test_upgrade_and_downgrade_keep_each_line(tmp_path: Path, per_host: bool) -> None:
     released = Path(os.environ["APPENDFS_RELEASED_STAGE"]).resolve()
-    program = tmp_path / "mount.appendfs"
-    install(released, program)
+    programs = [tmp_path / f"{name}-sbin" / "mount.appendfs" for name in HOSTS]
+    for program in programs:
+        program.parent.mkdir()
+        install(released, program)
     with contextlib.closing(MixedCluster(released)) as cluster, contextlib.ExitStack() as stack:
         wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
-        load = Load(cluster, tmp_path, stack, prepare_logs(cluster, per_host))
+        masters = cluster.names_of("master")
+        load = Load(cluster, tmp_path, stack, prepare_logs(cluster, released, per_host))
         hosts = [stack.enter_context(logger_mount(cluster, name, identity=name, program=program))
-                 for name in HOSTS]
+                 for name, program in zip(HOSTS, programs)]
         for host in hosts:
             load.start_service(host)
         followers = {"released follower": released, "new follower": STAGE}
@@ -139,18 +176,37 @@ def test_upgrade_and_downgrade_keep_each_line(tmp_path: Path, per_host: bool) ->
             load.start_follower(name, stage)
         load.ship(released)
 
-        for _ in replace_servers(cluster, STAGE):
+        # The last master holds the cluster version back, so the way back stays open.
+        for _ in replace_servers(cluster, STAGE, masters[:-1]):
             load.rotate_and_ship(released)
-        install(STAGE, program)
-        cluster.cli("mount-restart", hosts[0].point)
+        elect(cluster, masters[0])
+        token = use_features(cluster)
+        upgrade_mount(hosts[0], programs[0])
+        load.rotate_and_ship(STAGE)
+        await_cluster_version(cluster, masters[-1])
+
+        for _ in replace_servers(cluster, released, masters):
+            load.rotate_and_ship(STAGE)
+        check_features(cluster, token, "after-downgrade")
+
+        for _ in replace_servers(cluster, STAGE, masters):
+            load.rotate_and_ship(released)
+        await_cluster_version(cluster)
+        check_released_servers_are_refused(cluster, released, load)
+        check_features(cluster, token, "after-upgrade")
+
+        # Clients of the previous release still work: running mounts, new mounts and commands.
+        load.rotate_and_ship(released)
+        with logger_mount(cluster, "late", program=programs[1]) as late:
+            append_synced(late.point / "late.log", "a line\n")
+            cluster.cli_of(released, "umount", "--wait", "1m", late.point)
+        assert cluster.cli_of(released, "cat", "/late.log").stdout == "a line\n"
+        cluster.cli_of(released, "admin", "fsck")
         with cluster.servers_paused():  # the second host changes its daemon with a filled spool
             load.await_lines()
-            cluster.cli("mount-restart", hosts[1].point)
+            upgrade_mount(hosts[1], programs[1])
             load.await_lines()
-        assert all(program.samefile(f"/proc/{daemon_of(host.keeper)}/exe") for host in hosts)
         load.rotate_and_ship(STAGE)
-        for _ in replace_servers(cluster, released):
-            load.rotate_and_ship(STAGE)
 
         load.stop_services()
         for host in hosts:

@@ -7,6 +7,7 @@ import pytest
 
 from harness.checkout import CHECKOUT
 from harness.packaged_servers import start_chunkserver, start_servers
+from harness.versions import CURRENT_CLUSTER_VERSION, PREVIOUS_CLUSTER_VERSION
 from packages.machine import Machine
 from packages.unit import Unit
 from tools import wait_until
@@ -56,6 +57,7 @@ def test_upgrade_loses_no_line_of_a_running_writer(boot: Callable[..., Machine])
     master.stop()
     Unit(machine, "appendfs-master").start()
     await_health_and_progress()
+    wait_until(lambda: status()["cluster_version"]["current"] == CURRENT_CLUSTER_VERSION)
     # The package has replaced the mount's daemon.
     wait_until(lambda: versions() == {RELEASE: (1, 3, 1)})
 
@@ -79,6 +81,11 @@ def test_masters_of_both_releases_lead_each_other(boot: Callable[..., Machine]) 
     def masters() -> list[dict]:
         return json.loads(shell("appendfs admin masters --json"))["masters"]
 
+    def has_cluster_version(current: int, *held_back_by: str) -> bool:
+        version = json.loads(shell("appendfs admin status --json || true"))["cluster_version"]
+        roles = tuple(server.split()[0] for server in version["held_back_by"])
+        return (version["current"], roles) == (current, held_back_by)
+
     addresses = [master["address"] for master in masters()]
     expected = ""
     for upgraded in ("master1", "master2", "master3"):
@@ -96,4 +103,10 @@ def test_masters_of_both_releases_lead_each_other(boot: Callable[..., Machine]) 
             expected += "old mount\nnew mount\n"
     assert shell("cat /mnt/*") == expected
     wait_until(lambda: {master["version"] for master in masters()} == {RELEASE})
+    wait_until(lambda: has_cluster_version(PREVIOUS_CLUSTER_VERSION, *["chunkserver"] * 3))
+    for upgraded in ("cs1", "cs2", "cs3"):
+        shell(f"appendfs cluster restart {upgraded} --dir /c")
+        wait_until(lambda: shell("appendfs admin status"), timeout=120)
+    wait_until(lambda: has_cluster_version(CURRENT_CLUSTER_VERSION))
+    assert shell("cat /mnt/*") == expected
     shell("appendfs admin fsck --read")

@@ -1,4 +1,5 @@
-"""The fleet of README.md works at each step of a rolling upgrade from the previous release.
+"""The fleet of README.md works at each step of a rolling upgrade from the previous release,
+and of a downgrade before the cluster version is raised.
 
 The older processes are today's code with that release's wire version (tests/emulation).
 `./dev matrix mount` runs its real programs.
@@ -10,42 +11,52 @@ from collections.abc import Iterator
 import pytest
 
 from cluster import APPENDFS, EMULATING_APPENDFS, PATIENCE, Cluster, environment
-from harness.fleet import INVITE, RULES, SERVICE, TOP, WWW_DATA, Fleet, acting_as, service_path
+from harness.fleet import SERVICE, TOP, WWW_DATA, Fleet, acting_as, service_path
 from harness.logger_mount import LoggerMount, logger_mount
 from harness.logs import append_synced
-from harness.versions import CURRENT_WIRE, PREVIOUS_WIRE, restart_as
+from harness.versions import (
+    CURRENT_WIRE, PREVIOUS_WIRE, await_cluster_version, await_refusal, check_features, elect,
+    restart_as, use_features,
+)
 from tools import run, wait_until
 
 pytestmark = pytest.mark.several_masters
 
-ROTATE, EXPIRE = RULES
-EXPIRE_EACH = [*EXPIRE, "--each"]  # which the older masters do not know
 HOSTS = {"old": PREVIOUS_WIRE, "new": ""}
+CHUNKSERVERS = ("cs1", "cs2", "cs3")
 
 
 def upgrade_servers(cluster: Cluster) -> Iterator[str]:
-    """Yields at each mix of releases that docs/operations/upgrade.md leads through."""
-    def upgrade(*names: str) -> None:
+    """Yields at each mix of releases that docs/operations/upgrade.md leads through: up to the last
+    master, back to the previous release, and then to the end."""
+    def restart(versions: str, *names: str) -> None:
         for name in names:
-            restart_as(cluster, name, CURRENT_WIRE)
+            restart_as(cluster, name, versions)
             cluster.wait_healthy()
             wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
 
-    def elect(name: str) -> None:
-        address = cluster.process(name)["address"]
-        wait_until(lambda: cluster.leader() == address
-                   or not cluster.cli("admin", "masters", "lead", address, check=False), PATIENCE)
-
-    yield "old-servers"
-    upgrade("cs1")
+    restart(CURRENT_WIRE, "cs1")
     yield "mixed-chunkservers"
-    upgrade("cs2", "cs3", "master1")
-    elect("master1")
+    restart(CURRENT_WIRE, "cs2", "cs3", "master1", "master2")
+    elect(cluster, "master1")
+    token = use_features(cluster)
     yield "new-leader"
-    assert cluster.cli(*EXPIRE_EACH[1:], check=False).returncode != 0
-    elect("master2")
+    await_cluster_version(cluster, "master3")
+    elect(cluster, "master3")
     yield "old-leader"
-    upgrade("master2", "master3")
+
+    restart(PREVIOUS_WIRE, *CHUNKSERVERS, "master1", "master2")
+    check_features(cluster, token, "after-downgrade")
+    yield "old-servers"
+
+    restart(CURRENT_WIRE, *CHUNKSERVERS, "master1", "master2", "master3")
+    await_cluster_version(cluster)
+    await_refusal(cluster, "cs1", "cluster version", EMULATING_APPENDFS,
+                  APPENDFS_PROTOCOL=PREVIOUS_WIRE)
+    wait_until(lambda: cluster.admin_status()["servers_alive"] == 2, PATIENCE)
+    run(APPENDFS, "cluster", "restart", "cs1", "--dir", cluster.dir, timeout=150, env=environment())
+    cluster.wait_healthy()
+    check_features(cluster, token, "after-upgrade")
     yield "new-servers"
 
 
@@ -68,11 +79,10 @@ def test_hosts_and_readers_of_both_releases_work_throughout() -> None:
         cluster = stack.enter_context(contextlib.closing(
             Cluster(mounts=1, masters=3, settings={"APPENDFS_PROTOCOL": PREVIOUS_WIRE})))
         wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
-        token = cluster.cli(*INVITE[1:]).stdout
-        cluster.cli(*ROTATE[1:])
+        fleet = Fleet(cluster)
         hosts = {}
         for name, versions in HOSTS.items():
-            cluster.join(token, name)
+            fleet.enrol(name)
             hosts[name] = stack.enter_context(
                 logger_mount(cluster, name, identity=name, versions=versions))
             Fleet.prepare(hosts[name].point)
@@ -87,12 +97,6 @@ def test_hosts_and_readers_of_both_releases_work_throughout() -> None:
                 written += [f"{step} {name} before", f"{step} {name} after"]
             for versions in PREVIOUS_WIRE, CURRENT_WIRE:
                 assert search(cluster, versions, "e") == sorted(written), (step, versions)
-            # An older chunkserver ignores the second pattern.
-            assert search(cluster, CURRENT_WIRE, step, "--and", "old after") == [
-                f"{step} old after"]
 
-        wait_until(lambda: cluster.cli(*EXPIRE_EACH[1:]), PATIENCE)
-        log_line(hosts["old"], "under the new rule")
-        assert search(cluster, PREVIOUS_WIRE, "rule") == ["under the new rule"]
         cluster.wait_healthy()
         assert cluster.json("admin", "fsck", "--read")["well"]
