@@ -203,7 +203,6 @@ def test_unstage_flushes_queued_appends(driver: Driver) -> None:
 @pytest.mark.slow
 def test_volumes_are_served_while_the_first_master_hangs(driver: Driver) -> None:
     cluster, node = driver.cluster, driver.add_node()
-    driver.attach(driver.create("earlier"), node.name)  # the first attachment needs all masters
     first = cluster.master.split(",")[0]
     if cluster.leader() != first:
         cluster.cli("admin", "masters", "lead", first)

@@ -1,7 +1,8 @@
 """Any one of three masters may fail, so every subcommand and every background job works without it.
 
 The leader is killed before the cluster has used any feature. So each first use, and each job, is up
-to a leader that cannot ask the dead master what it supports.
+to a leader that cannot ask the dead master what it supports. Only a change of CAs that would lock
+that master out waits for it.
 """
 
 import contextlib
@@ -116,6 +117,11 @@ def fixture_cluster(bucket: FakeBucket,
         yield cluster
 
 
+def dead_master(cluster: Cluster) -> str:
+    (dead,) = [address for address, one in cluster.master_states().items() if not one["reachable"]]
+    return str(dead)
+
+
 def as_root(cluster: Cluster) -> list[str]:
     leader = cluster.process(cluster.name_of_server(cluster.leader()))
     return ["--master", f"unix:{leader['data_dir']}/admin.sock"]
@@ -158,7 +164,7 @@ def test_command_works(here: Here, tmp_path: Path, row: str) -> None:
 
 @covers("admin status", "console")
 def test_status_names_the_dead_master(cluster: Cluster) -> None:
-    (dead,) = [address for address, one in cluster.master_states().items() if not one["reachable"]]
+    dead = dead_master(cluster)
     wait_until(lambda: any(dead in reason for reason in cluster.admin_status()["reasons"]))
     assert cluster.cli("admin", "status", check=False).returncode == UNHEALTHY
     with console_of(cluster.master, cluster.identity()) as console:
@@ -301,14 +307,18 @@ def test_ca_rotation_begins() -> None:
 
 
 @pytest.mark.slow
-def test_open_cluster_gets_a_ca() -> None:
+def test_first_ca_waits_for_the_master_that_it_would_lock_out() -> None:
     with without_first_leader(closed=False) as cluster:
+        dead = dead_master(cluster)
+        refused = cluster.cli("admin", "invite", "viewer", check=False)
+        assert refused.returncode != 0 and f"could lock out master {dead}" in refused.stderr
+        cluster.cli("admin", "masters", "remove", "--yes", dead)
         cluster.join(cluster.cli("admin", "invite", "viewer").stdout, "viewer")
         assert "viewer" in identities(cluster)
 
 
 @pytest.mark.slow
-def test_external_ca_becomes_trusted(tmp_path: Path) -> None:
+def test_external_ca_waits_aloud_for_the_master_that_it_would_lock_out(tmp_path: Path) -> None:
     def issue(name: str, *options: str) -> None:
         (tmp_path / name).mkdir()
         run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
@@ -319,6 +329,7 @@ def test_external_ca_becomes_trusted(tmp_path: Path) -> None:
     issue("ca")
     with without_first_leader() as cluster, contextlib.ExitStack() as stack:
         uuid = (cluster.dir / "master1/cluster").read_text().strip()
+        dead = dead_master(cluster)
         masters = [one for one in cluster.status()["processes"]
                    if one["role"] == "master" and one["state"] != "dead"]
         for master in masters:
@@ -330,10 +341,14 @@ def test_external_ca_becomes_trusted(tmp_path: Path) -> None:
             stack.enter_context(daemon(
                 MASTER, "--data-dir", master["data_dir"], "--listen", master["address"],
                 "--http", "none", "--identity", tmp_path / name, env=environment()))
-        wait_until(lambda: any(
-            "authority-added" in cluster.cli("--master", f"unix:{one['data_dir']}/admin.sock",
-                                             "admin", "events", "--json", check=False).stdout
-            for one in masters), PATIENCE)
+
+        def ask_leader(*arguments: str) -> str:
+            return "".join(cluster.cli("--master", f"unix:{one['data_dir']}/admin.sock", "admin",
+                                       *arguments, check=False).stdout for one in masters)
+
+        wait_until(lambda: f"could lock out master {dead}" in ask_leader("status"), PATIENCE)
+        ask_leader("masters", "remove", "--yes", dead)
+        wait_until(lambda: "authority-added" in ask_leader("events", "--json"), PATIENCE)
 
 
 @pytest.mark.slow
@@ -341,10 +356,9 @@ def test_external_ca_becomes_trusted(tmp_path: Path) -> None:
 def test_leader_changes_and_the_dead_master_is_removed() -> None:
     with without_first_leader() as cluster:
         cluster.cli("archive", "forget")  # needs a cluster that runs without --archive
-        leader, states = cluster.leader(), cluster.master_states()
+        leader, states, dead = cluster.leader(), cluster.master_states(), dead_master(cluster)
         cluster.cli("admin", "masters", "lead")
         wait_until(lambda: cluster.leader() not in (None, leader), PATIENCE)
-        (dead,) = [address for address, one in states.items() if not one["reachable"]]
         cluster.cli("admin", "masters", "remove", "--yes", dead)
         assert set(cluster.master_states()) == set(states) - {dead}
 
