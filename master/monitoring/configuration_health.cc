@@ -65,8 +65,9 @@ std::vector<v1::Problem> FindMasterDisagreements(
                  DescribeValues(values),
                  ", so a failover would change it: give all of them the same line; that needs no "
                  "restart"));
-  for (const auto& [name, values] : flags)
-    if (values.size() > 1 && !is_overridden(name))
+  for (const auto& [key, values] : flags)
+    if (const std::string name = key.substr(0, key.find(' '));
+        values.size() > 1 && !is_overridden(name))
       add(StrCat("the masters disagree on --", name, " ", DescribeValues(values),
                  ", so a failover would change it: restart those with the wrong value with the "
                  "right one, one at a time"));

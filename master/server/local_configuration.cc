@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "common/protocol.h"
 #include "common/s3/bucket_config.h"
 #include "common/str_cat.h"
 #include "common/utf8.h"
@@ -11,8 +12,8 @@
 namespace appendfs {
 namespace {
 
-void FillValue(v1::MasterConfiguration::Value& value, const char* name, std::string text) {
-  value.set_name(name);
+void FillValue(v1::MasterConfiguration::Value& value, std::string name, std::string text) {
+  value.set_name(std::move(name));
   value.set_text(std::move(text));
 }
 
@@ -41,8 +42,11 @@ absl::Status AddArchiveValues(FileSystem& files, const std::string& path,
 
 v1::MasterConfiguration ReadLocalConfiguration(const MasterOptions& options, FileSystem& files) {
   v1::MasterConfiguration configuration;
+  // A release may change a default. With the protocol version in the names, the leader of either
+  // release compares only masters of the same one, and an upgrade is no disagreement.
   const auto add = [&configuration](const char* name, std::string text) {
-    FillValue(*configuration.add_flags(), name, std::move(text));
+    FillValue(*configuration.add_flags(), StrCat(name, " of protocol ", kCurrentProtocol),
+              std::move(text));
   };
   // The other flags describe this machine, or matter only when a master creates or joins a cluster.
   add("chunk-bytes", BytesToString(options.chunk_bytes));

@@ -80,7 +80,7 @@ void RepairStoreIdentity(std::string& text) {
 
 std::vector<std::string> StoreIdentitySeeds() {
   return {EncodeIdentity({.journal_id = kSeedDiskId}),
-          EncodeIdentity({kSeedDiskId, true, {"2b1e", ServerId(3), 2, true}})};
+          EncodeIdentity({kSeedDiskId, {"2b1e", ServerId(3), 2, true}})};
 }
 
 bool FuzzCheckpoint(std::string_view bytes) {

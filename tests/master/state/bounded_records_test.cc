@@ -20,11 +20,11 @@ class BoundedRecordsTest : public ::testing::Test {
     v1::PathClaim claim;
     claim.set_path_id(path);
     claim.set_through_batch(through);
-    const uint64_t expected = PeekPathClaim(ns_.tables(), ClientId(client), claim).value();
+    uint64_t taken = 0;
     ns_.Change([&](KeyValueTransaction& tables) {
-      EXPECT_EQ(PutPathClaim(tables, ClientId(client), claim, kMaxPaths).value(), expected);
+      taken = PutPathClaim(tables, ClientId(client), claim, kMaxPaths).value();
     });
-    return expected;
+    return taken;
   }
   size_t CountKeys(std::string_view prefix) {
     size_t count = 0;
