@@ -11,7 +11,7 @@ namespace appendfs {
 
 // The range of protocol versions that this build supports (proto/types.proto): those of the
 // previous release and of this one. Raise both once per release.
-// tests/emulation/protocol_emulation.cc lists the fields that the current version has added.
+// A master or chunkserver of the previous release holds back the cluster version.
 inline constexpr uint32_t kLowestProtocol = 14;
 inline constexpr uint32_t kCurrentProtocol = 15;
 

@@ -19,6 +19,7 @@
 #include "common/clock.h"
 #include "common/str_cat.h"
 #include "common/util/address_list.h"
+#include "common/util/units.h"
 
 namespace appendfs::cli {
 namespace {
@@ -38,10 +39,6 @@ std::string RoleOf(const v1::ListMastersResponse& list, const v1::MasterState& m
   if (!IsKnown(list, master)) return "unknown";
   if (!master.reachable()) return "away";
   return master.member().votes() ? "follows" : "learns";
-}
-
-std::string Seconds(uint64_t ms) {
-  return absl::StrFormat("%.1fs", static_cast<double>(ms) / 1000);
 }
 
 Json ToJson(const v1::ListMastersResponse& list, const v1::MasterState& master) {
@@ -191,7 +188,8 @@ void PrintMasters(const v1::ListMastersResponse& masters, Output& output) {
   table.Add({"ID", "ADDRESS", "ROLE", "BEHIND", "LAST CONTACT", "SYNC", "VERSION", "DISK"});
   for (const v1::MasterState& master : masters.masters())
     table.Add({StrCat(master.member().member_id()), master.member().address(),
-               RoleOf(masters, master), StrCat(master.behind()), Seconds(master.silent_ms()),
+               RoleOf(masters, master), StrCat(master.behind()),
+               DurationToString(master.silent_ms()),
                master.sync_us() == 0
                    ? "-"
                    : absl::StrFormat("%.1fms", static_cast<double>(master.sync_us()) / 1000),

@@ -193,8 +193,7 @@ void PrintServers(const v1::ListServersResponse& servers, Output& output) {
   for (const v1::ServerInfo& server : servers.servers()) {
     table.Add({StrCat(server.server_id()), server.address(), server.domain(), StateOf(server),
                StrCat(server.chunks()), HumanBytes(server.capacity_bytes()),
-               HumanBytes(server.available_bytes()),
-               absl::StrFormat("%.1fs", static_cast<double>(server.heartbeat_age_ms()) / 1000),
+               HumanBytes(server.available_bytes()), DurationToString(server.heartbeat_age_ms()),
                server.program_version()});
     // A single healthy disk needs no row of its own.
     const auto failed = std::count_if(server.disks().begin(), server.disks().end(),

@@ -8,18 +8,12 @@
 #include "cli/support/json.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
+#include "common/util/units.h"
 
 namespace appendfs::cli {
 namespace {
 
-// Formats microseconds as "250us", "12.5ms", "31.0s" or "2h3m".
-std::string HumanMicros(uint64_t micros) {
-  if (micros < 1000) return StrCat(micros, "us");
-  if (micros < 1'000'000) return absl::StrFormat("%.1fms", static_cast<double>(micros) / 1e3);
-  if (micros < 60'000'000) return absl::StrFormat("%.1fs", static_cast<double>(micros) / 1e6);
-  const absl::Duration whole = absl::Seconds(static_cast<int64_t>(micros / 1'000'000));
-  return FormatDuration(whole < absl::Hours(1) ? whole : absl::Trunc(whole, absl::Minutes(1)));
-}
+std::string Latency(uint64_t micros) { return FormatDuration(absl::Microseconds(micros)); }
 
 Json ToJson(const MountReport& report) {
   Json json;
@@ -162,15 +156,15 @@ void PrintTables(const v1::GetMountStatsResponse& stats, Output& output) {
     Table calls("lrrrrr");
     calls.Add({"CALL", "COUNT", "IN FLIGHT", "P50", "P99", "MAX"});
     for (const v1::MountCalls& one : stats.calls())
-      calls.Add({one.name(), StrCat(one.count()), StrCat(one.in_flight()),
-                 HumanMicros(one.p50_us()), HumanMicros(one.p99_us()), HumanMicros(one.max_us())});
+      calls.Add({one.name(), StrCat(one.count()), StrCat(one.in_flight()), Latency(one.p50_us()),
+                 Latency(one.p99_us()), Latency(one.max_us())});
     output.out << "\n" << calls.Render();
   }
   if (stats.waiting_size() > 0) {
     Table waiting("rlrlr");
     waiting.Add({"WAITING", "CALL", "INODE", "COMMAND", "PID"});
     for (const v1::MountWaiting& one : stats.waiting())
-      waiting.Add({HumanMicros(one.waiting_ms() * 1000), one.name(),
+      waiting.Add({DurationToString(one.waiting_ms()), one.name(),
                    one.inode() == 0 ? "-" : StrCat(one.inode()),
                    OrDash(PrintableName(one.command())), one.pid() == 0 ? "-" : StrCat(one.pid())});
     output.out << "\n" << waiting.Render();
@@ -179,7 +173,7 @@ void PrintTables(const v1::GetMountStatsResponse& stats, Output& output) {
     Table queues("rrrrrll");
     queues.Add({"QUEUED", "INODE", "RECORDS", "BYTES", "CHUNK", "PRIMARY", "RETRY REASON"});
     for (const v1::MountQueue& one : stats.queues())
-      queues.Add({HumanMicros(one.waiting_ms() * 1000), StrCat(one.inode()), StrCat(one.records()),
+      queues.Add({DurationToString(one.waiting_ms()), StrCat(one.inode()), StrCat(one.records()),
                   HumanBytes(one.bytes()), one.handle() == 0 ? "-" : StrCat(one.handle()),
                   OrDash(one.primary()), OrDash(PrintableName(one.reason()))});
     output.out << "\n" << queues.Render();
@@ -203,7 +197,7 @@ ExitCode PrintMounts(const std::vector<MountReport>& mounts, Output& output) {
       table.Add({PrintableName(mount.mount.mountpoint), PrintableName(mount.mount.source),
                  std::string(StateName(mount.state)),
                  mount.stats ? StrCat(mount.stats->pid()) : "-",
-                 mount.stats ? HumanMicros(mount.stats->uptime_ms() * 1000) : "-",
+                 mount.stats ? DurationToString(mount.stats->uptime_ms() / 1000 * 1000) : "-",
                  mount.stats ? HumanBytes(mount.stats->queued_bytes()) : "-",
                  mount.stats && mount.stats->has_spool() ? HumanBytes(mount.stats->spool().bytes())
                                                          : "-"});
@@ -220,8 +214,8 @@ void PrintMountStats(const v1::GetMountStatsResponse& stats, bool one_line, Outp
   output.out << PrintableName(stats.mountpoint()) << ": " << PrintableName(stats.source()) << " ("
              << stats.options() << ")" << (stats.leaving() ? ", shutting down" : "") << "\n"
              << "daemon:  pid " << stats.daemon_pid() << ", version " << stats.program_version()
-             << ", up " << HumanMicros(stats.uptime_ms() * 1000) << ", client " << stats.client_id()
-             << " of cluster " << stats.cluster_uuid() << "\n"
+             << ", up " << DurationToString(stats.uptime_ms() / 1000 * 1000) << ", client "
+             << stats.client_id() << " of cluster " << stats.cluster_uuid() << "\n"
              << "uses:    " << BytesToString(stats.resident_bytes()) << " of memory, "
              << stats.threads() << " threads, " << stats.descriptors() << " descriptors\n"
              << "open:    " << Counted(stats.file_handles(), "file") << ", "

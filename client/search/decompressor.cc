@@ -45,7 +45,7 @@ class StreamDecompressor : public Decompressor {
       const std::string_view text(text_.data(), progress.produced);
       if (first_bytes_.size() < kMagicBytes) {
         first_bytes_ += text.substr(0, kMagicBytes - first_bytes_.size());
-        if (For(first_bytes_)) return Unsupported("UTF-16 or an archive inside compression");
+        if (For(first_bytes_)) return Unsupported("compressed UTF-16, or nested compression");
       }
       if (!text.empty()) APPENDFS_RETURN_IF_ERROR(sink(text));
       APPENDFS_RETURN_IF_ERROR(progress.status);

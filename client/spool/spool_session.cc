@@ -280,8 +280,7 @@ bool SpoolSession::ReportDrop(const v1::DroppedBacklog& dropped, Duration deadli
   request.set_client_id(id().value());
   request.set_host(ThisHostName());
   *request.mutable_dropped() = dropped;
-  const absl::StatusOr<v1::KeepAliveResponse> response = master_.Call(request, deadline);
-  return response.ok() && response->drop_recorded();
+  return master_.Call(request, deadline).ok();
 }
 
 void SpoolSession::OnConflict(Sequence sequence) {

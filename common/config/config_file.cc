@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "common/config/config_syntax.h"
 #include "common/config/program.h"
@@ -20,14 +21,6 @@ bool BeginsList(std::string_view text) {
   // A join token and a mount's source have a slash after their addresses.
   const std::string_view first = text.substr(0, text.find_first_of(",/"));
   return text.starts_with('[') && !ParseAddress(first, kMasterPort, AddressUse::kListen).ok();
-}
-
-// Returns true for "/a /b" and for the punctuation of word processors. Taken literally, such a
-// value would start a server in a new, empty directory.
-bool IsAmbiguous(std::string_view text) {
-  const auto has = [text](std::string_view part) { return text.find(part) != text.npos; };
-  return (text.starts_with('/') && has(" /")) ||
-         (!text.starts_with('"') && (has("\u201C") || has("\u00A0")));
 }
 
 std::vector<std::string> Values(std::string_view text) {
@@ -128,7 +121,9 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
         equals == std::string::npos ? "true" : std::string(StripSpace(text.substr(equals + 1)));
     while (BeginsList(value) && !value.ends_with(']') && i + 1 < lines.size())
       value += StrCat(" ", ConfigLineText(lines[++i]));
-    if (IsAmbiguous(value))
+    // Taken literally, "/a /b" would start a server in a new, empty directory.
+    if (value.starts_with('/')) absl::StrReplaceAll({{", /", ",/"}}, &value);
+    if (HasTypography(value) || (value.starts_with('/') && value.find(" /") != value.npos))
       refuse(StrCat("the value of '", name,
                     "' has a space between paths, a no-break space or a "
                     "typographic quote: write one value as \"A\", and several as [A, B]"));

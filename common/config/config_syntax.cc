@@ -31,6 +31,11 @@ std::string_view ConfigLineText(std::string_view line) {
   return text;
 }
 
+bool HasTypography(std::string_view value) {
+  return !value.starts_with('"') &&
+         (value.find("\u201C") != value.npos || value.find("\u00A0") != value.npos);
+}
+
 std::string TakeConfigValue(std::string_view& text, std::string_view ends) {
   text = StripSpace(text);
   const char quote = text.empty() ? '\0' : text.front();

@@ -57,22 +57,19 @@ class Handshake final : public std::enable_shared_from_this<Handshake> {
     session_.Sent(answer.size());
     if (*result_) return std::move(done_)(absl::OkStatus());
     const std::span<char> space = session_.Inbox();
-    socket_.async_read_some(asio::buffer(space.data(), space.size()), [self = shared_from_this(),
-                                                                       space](
-                                                                          const asio::error_code&
-                                                                              error,
-                                                                          size_t bytes) {
-      if (error)
-        return self->Fail(
-            self->has_received_
-                ? "the connection broke during the TLS handshake"
-                : "the server did not start TLS: it has no identity yet, or runs an older release");
-      if (absl::Status http = RejectHttpResponse({space.data(), bytes}); !http.ok())
-        return std::move(self->done_)(http);
-      self->has_received_ = true;
-      self->session_.CommitRead(bytes);
-      self->Step();
-    });
+    socket_.async_read_some(
+        asio::buffer(space.data(), space.size()),
+        [self = shared_from_this(), space](const asio::error_code& error, size_t bytes) {
+          if (error)
+            return self->Fail(self->has_received_
+                                  ? "the connection broke during the TLS handshake"
+                                  : "the server did not start TLS: it has no identity yet");
+          if (absl::Status http = RejectHttpResponse({space.data(), bytes}); !http.ok())
+            return std::move(self->done_)(http);
+          self->has_received_ = true;
+          self->session_.CommitRead(bytes);
+          self->Step();
+        });
   }
 
   void Fail(std::string_view why) { std::move(done_)(MakeError(v1::UNREACHABLE, why)); }

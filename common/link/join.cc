@@ -226,8 +226,6 @@ absl::StatusOr<StoredIdentity> ClusterJoiner::Join(const JoinToken& token, const
     key_.reset();
     timeout_.reset();
   }
-  // Tokens from older masters do not contain the role, so check it again in the certificate.
-  APPENDFS_RETURN_IF_ERROR(CheckInvitedRole(joined->identity->subject().role, required.role));
   return joined;
 }
 
@@ -261,7 +259,6 @@ absl::StatusOr<v1::JoinAnswer::Change> PreviewJoin(const JoinToken& token, const
   bool was_too_slow = false;
   const absl::StatusOr<v1::JoinAnswer> answer =
       SendJoinToLeader(token, std::move(call), /*cluster_uuid=*/"", timeout, was_too_slow);
-  if (HasReason(answer.status(), v1::INVALID)) return v1::JoinAnswer::CHANGE_UNSPECIFIED;
   if (!answer.ok()) return answer.status();
   return answer->change();
 }

@@ -5,6 +5,7 @@
 #include <grpcpp/security/credentials.h>
 #include <grpcpp/security/tls_credentials_options.h>
 #include <grpcpp/support/channel_arguments.h>
+#include <grpcpp/support/client_interceptor.h>
 
 #include <algorithm>
 #include <utility>
@@ -12,7 +13,6 @@
 #include "absl/strings/str_replace.h"
 #include "absl/synchronization/notification.h"
 #include "common/rpc/deadline.h"
-#include "common/rpc/interceptors.h"
 #include "common/rpc/prepare.h"
 #include "common/rpc/rpc_limits.h"
 #include "common/rpc/server_cert_verifier.h"
@@ -89,7 +89,7 @@ std::shared_ptr<grpc::Channel> Make(const std::string& target, const Server& ser
   // fixed.
   arguments.SetInt(GRPC_ARG_HTTP2_BDP_PROBE, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  auto interceptors = ClientInterceptors();
+  std::vector<std::unique_ptr<grpc::experimental::ClientInterceptorFactoryInterface>> interceptors;
   std::shared_ptr<grpc::ChannelCredentials> credentials;
   if (const auto identity = server.ClientIdentity()) {
     const auto check = std::make_shared<ServerCertVerifier>(server.address, server.credentials,

@@ -2,7 +2,6 @@
 
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
-#include <google/protobuf/message_lite.h>
 #include <grpcpp/support/server_interceptor.h>
 
 #include <memory>
@@ -10,7 +9,6 @@
 #include <string>
 #include <utility>
 
-#include "common/protocol.h"
 #include "common/rpc/peer.h"
 #include "common/rpc/status.h"
 #include "common/security/access.h"
@@ -108,30 +106,6 @@ class Timer final : public Interceptor {
   const Duration began_;
 };
 
-class Translator final : public Interceptor {
- public:
-  void Intercept(InterceptorBatchMethods* methods) override {
-    using google::protobuf::MessageLite;
-    if (methods->QueryInterceptionHookPoint(InterceptionHookPoints::PRE_SEND_MESSAGE)) {
-      if (const void* sent = methods->GetSendMessage()) {
-        const auto& message = *static_cast<const MessageLite*>(sent);
-        message_.reset(message.New());
-        message_->CheckTypeAndMergeFrom(message);
-        protocol_emulator->rewrite(*message_);
-        methods->ModifySendMessage(message_.get());
-      }
-    }
-    if (methods->QueryInterceptionHookPoint(InterceptionHookPoints::POST_RECV_MESSAGE))
-      if (void* received = methods->GetRecvMessage())
-        protocol_emulator->rewrite(*static_cast<MessageLite*>(received));
-    methods->Proceed();
-  }
-
- private:
-  // The rewritten outgoing message, which must stay alive until gRPC has sent it.
-  std::unique_ptr<google::protobuf::MessageLite> message_;
-};
-
 class Timers final : public grpc::experimental::ServerInterceptorFactoryInterface {
  public:
   explicit Timers(RpcObserver& observer) : observer_(observer) {}
@@ -144,17 +118,6 @@ class Timers final : public grpc::experimental::ServerInterceptorFactoryInterfac
   RpcObserver& observer_;
 };
 
-class Translators final : public grpc::experimental::ServerInterceptorFactoryInterface,
-                          public grpc::experimental::ClientInterceptorFactoryInterface {
- public:
-  Interceptor* CreateServerInterceptor(grpc::experimental::ServerRpcInfo* info) override {
-    return IsOurs(info->method()) ? new Translator : nullptr;
-  }
-  Interceptor* CreateClientInterceptor(grpc::experimental::ClientRpcInfo* info) override {
-    return IsOurs(info->method()) ? new Translator : nullptr;
-  }
-};
-
 }  // namespace
 
 std::vector<std::unique_ptr<grpc::experimental::ServerInterceptorFactoryInterface>>
@@ -162,14 +125,6 @@ ServerInterceptors(RpcObserver* observer, Audit* audit) {
   std::vector<std::unique_ptr<grpc::experimental::ServerInterceptorFactoryInterface>> all;
   if (observer) all.push_back(std::make_unique<Timers>(*observer));
   if (audit) all.push_back(std::make_unique<AuditInterceptorFactory>(*audit));
-  if (protocol_emulator) all.push_back(std::make_unique<Translators>());
-  return all;
-}
-
-std::vector<std::unique_ptr<grpc::experimental::ClientInterceptorFactoryInterface>>
-ClientInterceptors() {
-  std::vector<std::unique_ptr<grpc::experimental::ClientInterceptorFactoryInterface>> all;
-  if (protocol_emulator) all.push_back(std::make_unique<Translators>());
   return all;
 }
 

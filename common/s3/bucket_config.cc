@@ -43,6 +43,10 @@ absl::StatusOr<ConfigValues> ParseValues(std::string_view text, const std::strin
                        StrCat(path, ":", number, ": expected NAME = VALUE, with one of the names ",
                               absl::StrJoin(kConfigNames, ", ")));
     const std::string whole(StripSpace(line.substr(equals + 1)));
+    if (HasTypography(whole))
+      return MakeError(v1::INVALID,
+                       StrCat(path, ":", number, ": ", name,
+                              " has a typographic quote or no-break space: remove it"));
     std::string_view rest = whole;
     const std::string value = TakeConfigValue(rest, "");
     // A command may begin with a quoted word.

@@ -37,6 +37,7 @@
 #include "common/status.h"
 #include "common/str_cat.h"
 #include "common/util/path_prefix.h"
+#include "common/util/units.h"
 #include "fuse/daemon/control_service.h"
 #include "fuse/daemon/mount_metrics.h"
 #include "fuse/daemon/session.h"
@@ -90,8 +91,9 @@ absl::Status CheckSuitable(const MountOptions& options) {
   const uint64_t spool_bytes = options.spool_size.value_or(ClientOptions().spool_bytes);
   if (disk_bytes < spool_bytes)
     return UnsuitableError(
-        directory, StrCat("its disk has ", disk_bytes >> 20, " MiB, but the spool may grow to ",
-                          spool_bytes >> 20, " MiB: choose another disk, or lower spool_size"));
+        directory,
+        StrCat("its disk has ", BytesToString(disk_bytes), ", but the spool may grow to ",
+               BytesToString(spool_bytes), ": choose another disk, or lower spool_size"));
   return absl::OkStatus();
 }
 

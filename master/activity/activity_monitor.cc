@@ -50,11 +50,6 @@ void ActivityMonitor::OnHeartbeat(const KeyValueReader& tables,
     absl::MutexLock lock(&mutex_);
     window_.AddBytes(log, host, row.bytes(), clock_.Monotonic());
   }
-  absl::MutexLock lock(&mutex_);
-  if (heartbeat.has_appends())
-    reporting_servers_.insert(heartbeat.server_id());
-  else
-    reporting_servers_.erase(heartbeat.server_id());
 }
 
 absl::StatusOr<v1::Activity> ActivityMonitor::Report(const KeyValueReader& tables,
@@ -63,10 +58,9 @@ absl::StatusOr<v1::Activity> ActivityMonitor::Report(const KeyValueReader& table
   {
     absl::MutexLock lock(&mutex_);
     activity = window_.Rank(clock_.Monotonic());
-    for (const v1::ServerInfo& server : servers.servers())
-      if (!server.alive() || !reporting_servers_.contains(server.server_id()))
-        activity.add_unreported_servers(server.address());
   }
+  for (const v1::ServerInfo& server : servers.servers())
+    if (!server.alive()) activity.add_unreported_servers(server.address());
   // A log that is newer than the caller's snapshot would pass for a purged one.
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t next_inode, GetNumber(tables, layout::kNextInodeKey));
   for (int i = activity.logs_size() - 1; i >= 0; --i)

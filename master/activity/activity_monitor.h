@@ -1,6 +1,5 @@
 #pragma once
 
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,8 +21,7 @@ class ActivityMonitor {
  public:
   explicit ActivityMonitor(const Clock& clock) : clock_(clock), window_(clock.Monotonic()) {}
 
-  // Records the host of a client that has connected from `address`. An older client sends no
-  // `host`.
+  // Records the host of a client that has connected from `address`. `host` may be empty.
   void OnClient(const KeyValueReader& tables, ClientId client, std::string_view host,
                 const std::string& address);
   // Records the result of a client's request for the tail of `file`.
@@ -55,7 +53,6 @@ class ActivityMonitor {
   LruMap<ClientId, std::string> hosts_ ABSL_GUARDED_BY(mutex_){kMaxCached};
   LruMap<InodeId, InodeId> logs_ ABSL_GUARDED_BY(mutex_){kMaxCached};
   QuotaOverruns refused_creates_ ABSL_GUARDED_BY(mutex_);
-  std::set<uint64_t> reporting_servers_ ABSL_GUARDED_BY(mutex_);
 };
 
 }  // namespace appendfs

@@ -32,8 +32,6 @@ std::vector<uint64_t> ParseKeyNumbers(std::string_view name, size_t count) {
 
 }  // namespace
 
-std::string CatalogueTime(const Catalogue& catalogue) { return FormatTimestamp(catalogue.made_ns); }
-
 std::string RandomKeyPart() { return absl::BytesToHexString(RandomBytes(kKeyDigits / 2)); }
 
 std::string CatalogueDirectory(std::string_view cluster) { return StrCat(cluster, "/catalogues/"); }

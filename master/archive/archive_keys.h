@@ -29,9 +29,6 @@ struct Catalogue {
   uint64_t bytes = 0;
 };
 
-// Returns the catalogue's time for messages, in a form that --at accepts.
-std::string CatalogueTime(const Catalogue& catalogue);
-
 std::string RandomKeyPart();
 std::string CatalogueDirectory(std::string_view cluster);
 // Returns the key for a new catalogue with these numbers.

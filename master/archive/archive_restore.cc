@@ -34,7 +34,7 @@ absl::StatusOr<std::string> FindOnlyCluster(Bucket& bucket) {
     if (catalogues.empty()) continue;
     clusters.push_back(cluster);
     choices += StrCat(choices.empty() ? "" : ", ", EscapeControls(cluster), " (as of ",
-                      CatalogueTime(catalogues.back()), ")");
+                      FormatTimestamp(catalogues.back().made_ns), ")");
   }
   if (clusters.size() == 1) return clusters.front();
   if (clusters.empty())
@@ -55,7 +55,7 @@ absl::StatusOr<Catalogue> ChooseCatalogue(Bucket& bucket, const std::string& clu
   const auto later = std::ranges::upper_bound(all, at_ns / 1'000'000'000, {}, second);
   if (later == all.begin())
     return MakeError(v1::NO_ENTRY, StrCat(bucket.location(), " has no catalogue that old: the ",
-                                          "oldest is from ", CatalogueTime(all.front())));
+                                          "oldest is from ", FormatTimestamp(all.front().made_ns)));
   return *(later - 1);
 }
 
@@ -91,12 +91,12 @@ absl::Status CheckOnlyHistory(Bucket& bucket, const DownloadedCatalogue& newest)
   std::map<uint64_t, std::string> left_out;  // the last time of each earlier generation
   for (const Catalogue& one : all)
     if (one.generation < newest.catalogue.generation && one.made_ns > restore.backup_made_ns())
-      left_out[one.generation] = StrCat("--at '", CatalogueTime(one), "'");
+      left_out[one.generation] = StrCat("--at '", FormatTimestamp(one.made_ns), "'");
   if (left_out.empty()) return absl::OkStatus();
   return MakeError(
       v1::INVALID,
       StrCat("the newest catalogue is from a restored cluster, which lacks the changes between ",
-             CatalogueTime({.made_ns = restore.backup_made_ns()}), " and its restore: choose ",
+             FormatTimestamp(restore.backup_made_ns()), " and its restore: choose ",
              absl::StrJoin(left_out, " or ",
                            [](std::string* out, const auto& one) { *out += one.second; }),
              " for the cluster before that restore, or --at now for the restored cluster"));

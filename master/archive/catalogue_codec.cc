@@ -7,6 +7,7 @@
 
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
+#include "common/util/units.h"
 #include "master/tables/table_names.h"
 
 namespace appendfs {
@@ -67,7 +68,7 @@ absl::StatusOr<v1::BackupHead> DecodeCatalogue(const std::string& name, std::str
 
 absl::Status ReadCatalogue(const Catalogue& catalogue, std::string_view cluster,
                            std::string_view bytes, const BackupParser::Visit& visit) {
-  const std::string name = StrCat("the catalogue from ", CatalogueTime(catalogue));
+  const std::string name = StrCat("the catalogue from ", FormatTimestamp(catalogue.made_ns));
   APPENDFS_ASSIGN_OR_RETURN(const v1::BackupHead head, DecodeCatalogue(name, bytes, visit));
   if (head.cluster_uuid() != cluster)
     return MakeError(v1::WRONG_CLUSTER, StrCat(name, " belongs to another cluster"));

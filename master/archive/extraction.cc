@@ -288,12 +288,13 @@ absl::StatusOr<bool> ExtractFromArchive(Bucket& bucket, const DownloadedCatalogu
   const absl::StatusOr<InodeId> top = ResolvePath(tables, path);
   if (HasReason(top.status(), v1::NO_ENTRY))
     return MakeError(v1::NO_ENTRY, StrCat(EscapeControls(path), " did not exist at ",
-                                          CatalogueTime(catalogue.catalogue),
+                                          FormatTimestamp(catalogue.catalogue.made_ns),
                                           ": --at selects another catalogue"));
   APPENDFS_RETURN_IF_ERROR(top.status());
   APPENDFS_ASSIGN_OR_RETURN(const v1::ArchiveRecord record, GetArchiveRecord(tables));
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t data_ns, ValidDataTime(tables, record.data_ns()));
-  out << "the files are as of " << CatalogueTime(catalogue.catalogue) << "\n" << std::flush;
+  out << "the files are as of " << FormatTimestamp(catalogue.catalogue.made_ns) << "\n"
+      << std::flush;
   const bool is_complete = data_ns != 0 && !record.is_incomplete();
   Extractor extractor(bucket, catalogue.cluster, tables, is_complete, out);
   APPENDFS_RETURN_IF_ERROR(extractor.Add(InodeId(), *top, path, target));

@@ -3,6 +3,7 @@
 #include "common/escape.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
+#include "common/util/units.h"
 #include "master/archive/archive_keys.h"
 #include "master/state/paths.h"
 
@@ -18,12 +19,12 @@ std::string PathOrInode(std::string_view path, uint64_t inode) {
 void PrintDataTime(const RestoredData& data, std::ostream& out) {
   if (data.data_ns != 0) {
     out << (data.damaged_files.empty() ? "archived files have" : "the other archived files have")
-        << " all appends up to " << CatalogueTime({.made_ns = data.data_ns}) << "\n";
+        << " all appends up to " << FormatTimestamp(data.data_ns) << "\n";
     return;
   }
   out << "the upload of some archived files was not complete";
   if (data.last_complete_ns != 0)
-    out << "; --at '" << CatalogueTime({.made_ns = data.last_complete_ns})
+    out << "; --at '" << FormatTimestamp(data.last_complete_ns)
         << "' restores the last moment at which it was";
   out << "\n";
 }

@@ -6,6 +6,7 @@
 
 #include "common/str_cat.h"
 #include "common/util/backoff.h"
+#include "common/util/units.h"
 #include "master/archive/catalogue_codec.h"
 #include "master/state/chunk_objects.h"
 #include "master/state/reads.h"
@@ -70,7 +71,7 @@ absl::Status VerifyJob::ReadCatalogues(Catalogues which, const BackupParser::Vis
     }
     progress_.damaged_catalogues.push_back(bytes.ok() ? std::string(decoded.message())
                                                       : StrCat("the catalogue from ",
-                                                               CatalogueTime(*catalogue),
+                                                               FormatTimestamp(catalogue->made_ns),
                                                                " is in an offline storage class"));
     recovered.erase(catalogue->key);
     if (was_damaged) continue;

@@ -29,8 +29,8 @@ class Exports {
   // Returns INVALID if the request's path or rights are not valid for a guest.
   static absl::Status Check(const v1::InviteRequest& request);
   // Creates and exports the guest's directory. `then` runs once the directory's policy covers its
-  // whole subtree. Errors: NOT_SUPPORTED if the cluster is open; VERSION_MISMATCH if a master or
-  // chunkserver does not support guests; NOT_READY if the subtree is still being counted.
+  // whole subtree. Errors: NOT_SUPPORTED if the cluster is open; NOT_READY if the subtree is
+  // still being counted.
   void Prepare(const v1::InviteRequest& request, Then then);
   // Like the end of Prepare, for the directory of a host that has just joined with a per-host
   // invitation. Also gives it the default quota. For any other export, runs `then` at once.

@@ -5,6 +5,7 @@
 
 #include "common/str_cat.h"
 #include "common/util/plural.h"
+#include "common/util/units.h"
 
 namespace appendfs {
 namespace {
@@ -14,7 +15,7 @@ namespace {
 std::string ScarceResource(const FileSystem::Space& space, uint64_t reserves, uint64_t tenths) {
   if (space.available_bytes <
       std::min(reserves * DiskSpaceMonitor::kReservedBytes, space.total_bytes / 10 * tenths))
-    return StrCat(space.available_bytes >> 20, " MiB");
+    return BytesToString(space.available_bytes);
   if (space.available_inodes <
       std::min(reserves * DiskSpaceMonitor::kReservedInodes, space.total_inodes / 10 * tenths))
     return Counted(space.available_inodes, "inode");

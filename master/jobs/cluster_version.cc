@@ -1,7 +1,5 @@
 #include "master/jobs/cluster_version.h"
 
-#include <glog/logging.h>
-
 #include "common/protocol.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -19,10 +17,10 @@ absl::StatusOr<v1::ClusterVersion> FindClusterVersion(const KeyValueReader& tabl
                                                                    : layout::kFormatVersion);
   if (current == version.available()) return version;
   for (const v1::MasterState& master : masters.masters())
-    if (master.protocol() < kCurrentProtocol)
+    if (!master.reachable() || master.protocol() < kCurrentProtocol)
       version.add_held_back_by(StrCat("master ", master.member().address()));
   for (const v1::ServerInfo& server : servers.servers())
-    if (server.protocol() < kCurrentProtocol)
+    if (!server.alive() || server.protocol() < kCurrentProtocol)
       version.add_held_back_by(StrCat("chunkserver ", server.address()));
   return version;
 }
@@ -33,12 +31,16 @@ absl::StatusOr<JobStep> ClusterVersionJob::Step() {
       FindClusterVersion(*log_.Snapshot(), masters_.List(), chunks_.ListServers()));
   if (version.current() == version.available()) return JobStep{.wait = std::chrono::hours(24)};
   JobStep step{.wait = std::chrono::seconds(1)};
-  if (version.held_back_by().empty()) {
-    LOG(INFO) << "all servers run this release: raising the cluster version to "
-              << version.available();
+  if (version.held_back_by().empty())
     step.op.emplace().set_raise_cluster_version(version.available());
-  }
   return step;
+}
+
+void ClusterVersionJob::OnResult(const v1::MetaResult& result) {
+  if (result.has_error()) return;
+  events_.Emit({"cluster-version-raised", ClusterEvent::Level::kInfo,
+                StrCat("the cluster version is ", layout::kFormatVersion,
+                       ": servers of earlier releases are refused from now on")});
 }
 
 }  // namespace appendfs

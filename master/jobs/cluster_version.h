@@ -1,5 +1,6 @@
 #pragma once
 
+#include "master/base/events.h"
 #include "master/base/known_masters.h"
 #include "master/chunks/chunk_manager.h"
 #include "master/jobs/leader_job.h"
@@ -9,7 +10,7 @@
 namespace appendfs {
 
 // Returns the cluster version, and the servers that keep the leader from raising it. A server that
-// has not reported to this leader may run any release, so it is one of them.
+// is down may return with any release, so it is one of them.
 absl::StatusOr<v1::ClusterVersion> FindClusterVersion(const KeyValueReader& tables,
                                                       const v1::ListMastersResponse& masters,
                                                       const v1::ListServersResponse& servers);
@@ -18,14 +19,17 @@ absl::StatusOr<v1::ClusterVersion> FindClusterVersion(const KeyValueReader& tabl
 // release.
 class ClusterVersionJob final : public LeaderJob {
  public:
-  ClusterVersionJob(const MetaLog& log, const KnownMasters& masters, const ChunkManager& chunks)
-      : log_(log), masters_(masters), chunks_(chunks) {}
+  ClusterVersionJob(const MetaLog& log, const KnownMasters& masters, const ChunkManager& chunks,
+                    ClusterEvents& events)
+      : log_(log), masters_(masters), chunks_(chunks), events_(events) {}
   absl::StatusOr<JobStep> Step() override;
+  void OnResult(const v1::MetaResult& result) override;
 
  private:
   const MetaLog& log_;
   const KnownMasters& masters_;
   const ChunkManager& chunks_;
+  ClusterEvents& events_;
 };
 
 }  // namespace appendfs

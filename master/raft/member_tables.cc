@@ -11,6 +11,7 @@
 
 #include "common/planted.h"
 #include "common/str_cat.h"
+#include "common/util/units.h"
 #include "master/state/format.h"
 #include "master/storage/check_tables.h"
 #include "master/storage/data_directory.h"
@@ -181,10 +182,11 @@ uint64_t MemberTables::bytes() const { return Current()->bytes(); }
 absl::StatusOr<std::unique_ptr<ReceivedSnapshot>> MemberTables::BeginSnapshot(uint64_t bytes) {
   APPENDFS_ASSIGN_OR_RETURN(const FileSystem::Space space, files_.GetSpace(data_dir_));
   if (space.available_bytes < 2 * bytes + kReservedBytes)
-    return MakeError(v1::NO_SPACE,
-                     StrCat(data_dir_, " has ", space.available_bytes >> 20,
-                            " MiB free, but a metadata snapshot from another master needs ",
-                            (2 * bytes + kReservedBytes) >> 20, " MiB: free space on that disk"));
+    return MakeError(
+        v1::NO_SPACE,
+        StrCat(data_dir_, " has ", BytesToString(space.available_bytes),
+               " free, but a metadata snapshot from another master needs ",
+               BytesToString(2 * bytes + kReservedBytes), ": free space on that disk"));
   if (PLANTED(kCopyIntoOldTables)) return std::make_unique<ReceivedSnapshot>(Current());
   APPENDFS_ASSIGN_OR_RETURN(auto stored,
                             StoredTables::Open(data_dir_, ++last_number_, /*keep=*/false));

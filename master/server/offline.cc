@@ -196,7 +196,7 @@ void AdoptObjectsAfterRestore(const CommandLine& line, const v1::BackupHead& hea
     out << "warning: data that has become cold since the backup is only in the archive; "
         << newer.status().message() << "\n";
   else if (*newer && (*newer)->index > head.applied_index())
-    out << "the archive has newer metadata, as of " << CatalogueTime(**newer)
+    out << "the archive has newer metadata, as of " << FormatTimestamp((*newer)->made_ns)
         << ", which --restore-archive would restore\n";
 }
 
@@ -289,7 +289,7 @@ absl::StatusOr<bool> RestoreDataDirectoryFromArchive(const CommandLine& line, st
     out << "restoring from " << bucket.get().location() << "\n" << std::flush;
     APPENDFS_ASSIGN_OR_RETURN(const Catalogue catalogue,
                               RestoreFromArchive(bucket.get(), options, tables, clock.WallNanos()));
-    out << "the metadata is as of " << CatalogueTime(catalogue) << "\n";
+    out << "the metadata is as of " << FormatTimestamp(catalogue.made_ns) << "\n";
     APPENDFS_ASSIGN_OR_RETURN(
         const bool has_data, ReportRestoredData(data, line.servers_lost, files,
                                                 line.options.data_dir + "/damaged-files.txt", out));

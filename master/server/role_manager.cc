@@ -16,6 +16,7 @@
 #include "common/str_cat.h"
 #include "common/util/adaptive_timeout.h"
 #include "common/util/address_list.h"
+#include "common/util/units.h"
 #include "master/auth/identities.h"
 #include "master/calls/client_stream.h"
 #include "master/raft/raw_raft_node.h"
@@ -53,9 +54,9 @@ absl::Status CheckFits(const v1::JoinMastersRequest& wanted, const std::string& 
     return MakeError(v1::WRONG_CLUSTER, StrCat("the masters to join belong to cluster ",
                                                cluster_uuid, ", not ", wanted.cluster_uuid()));
   if (wanted.has_room_bytes() && wanted.room_bytes() < 2 * table_bytes)
-    return MakeError(v1::NO_SPACE, StrCat("the metadata takes ", table_bytes >> 20,
-                                          " MiB, and twice that is needed on the disk of master ",
-                                          wanted.address()));
+    return MakeError(v1::NO_SPACE,
+                     StrCat("the metadata takes ", BytesToString(table_bytes),
+                            ", and twice that is needed on the disk of master ", wanted.address()));
   return absl::OkStatus();
 }
 

@@ -40,6 +40,8 @@ class RegistryService final : public v1::ServerRegistry::CallbackService {
     if (compatible.ok())
       compatible = CheckServerRelease(*context_.log.Snapshot(), request->version(), name);
     if (!compatible.ok()) {
+      context_.events->Emit(
+          {"server-refused", ClusterEvent::Level::kWarning, std::string(compatible.message())});
       reactor->Finish(ToGrpc(compatible));
       return reactor;
     }

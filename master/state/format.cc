@@ -1,5 +1,7 @@
 #include "master/state/format.h"
 
+#include <glog/logging.h>
+
 #include <cstdio>
 #include <optional>
 #include <random>
@@ -124,10 +126,11 @@ absl::Status CheckServerRelease(const KeyValueReader& tables, const v1::Protocol
   if (protocol.current() >= kCurrentProtocol) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t version, GetNumber(tables, layout::kFormatVersionKey));
   if (version < layout::kFormatVersion) return absl::OkStatus();
-  return MakeError(
-      v1::VERSION_MISMATCH,
+  const std::string why =
       StrCat(server, " runs AppendFS 0.6.0, but the cluster version has been raised to ", version,
-             ": upgrade it to AppendFS ", ProgramVersion()));
+             ": upgrade it to AppendFS ", ProgramVersion());
+  LOG_EVERY_N(WARNING, 100) << why;
+  return MakeError(v1::VERSION_MISMATCH, why);
 }
 
 absl::Status RemoveAuthority(KeyValueTransaction& tables) {

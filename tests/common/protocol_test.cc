@@ -6,10 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "common/version.h"
-#include "proto/admin.pb.h"
 #include "proto/chunkserver.pb.h"
-#include "proto/expiry.pb.h"
-#include "proto/locks.pb.h"
 #include "tests/emulation/protocol_emulation.h"
 
 namespace appendfs {
@@ -47,32 +44,10 @@ TEST(Protocol, RefusalByAnOlderServer_GetsTheSameMessage) {
   EXPECT_EQ(FromProto(refusal), MakeError(v1::VERSION_MISMATCH, refusal.message()));
 }
 
-TEST(Protocol, Additions_AreFieldsThatExist) {
-  v1::GetStatusResponse of_the_status;  // forces these proto files to be linked
-  v1::ExpiryInfo of_expiry;
-  v1::ReclaimLocksRequest of_locks;
-  const auto* pool = google::protobuf::DescriptorPool::generated_pool();
-  for (const ProtocolAddition& addition : ProtocolAdditions()) {
-    EXPECT_NE(pool->FindFieldByName(addition.field), nullptr) << addition.field;
-    EXPECT_LE(addition.since, kCurrentProtocol) << addition.field;
-  }
-}
-
-TEST(Protocol, OlderPeer_DropsNewerFields) {
-  v1::ListServersResponse response;
-  response.add_servers()->set_protocol(kCurrentProtocol);
-  response.mutable_servers(0)->set_chunks(5);
-  EmulateProtocolVersion(response, OurProtocol());
-  EXPECT_EQ(response.servers(0).protocol(), kCurrentProtocol);
-  EmulateProtocolVersion(response, Version(kLowestProtocol, kLowestProtocol));
-  EXPECT_EQ(response.servers(0).chunks(), 5u);
-  EXPECT_EQ(response.servers(0).protocol(), 0u);
-}
-
 TEST(Protocol, NewerPeer_AddsUnknownFields) {
   v1::AppendRequest request;
   request.add_batches()->set_handle(7);
-  EmulateProtocolVersion(request, Version(1, kCurrentProtocol + 1));
+  AddUnknownFields(request);
   const google::protobuf::Message& batch = request.batches(0);
   EXPECT_FALSE(request.GetReflection()->GetUnknownFields(request).empty());
   EXPECT_FALSE(batch.GetReflection()->GetUnknownFields(batch).empty());

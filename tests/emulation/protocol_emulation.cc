@@ -3,7 +3,6 @@
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/unknown_field_set.h>
 
-#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <vector>
@@ -14,41 +13,12 @@
 namespace appendfs {
 namespace {
 
-constexpr ProtocolAddition kAdditions[] = {
-    {"appendfs.v1.ExpiryInfo.age_from", 15},
-    {"appendfs.v1.ExpiryInfo.size_from", 15},
-    {"appendfs.v1.GetStatusResponse.cluster_version", 15},
-    {"appendfs.v1.ReclaimLocksRequest.incarnation", 15},
-    {"appendfs.v1.ServerInfo.protocol", 15},
-};
 constexpr int kUnknownField = 15'000;
 
-bool IsNewerField(const google::protobuf::FieldDescriptor& field, uint32_t current) {
-  return std::ranges::any_of(kAdditions, [&](const ProtocolAddition& addition) {
-    return addition.since > current && field.full_name() == addition.field;
-  });
-}
-
-void RewriteMessage(google::protobuf::Message& message, uint32_t current) {
-  const google::protobuf::Reflection& reflection = *message.GetReflection();
-  std::vector<const google::protobuf::FieldDescriptor*> fields;
-  reflection.ListFields(message, &fields);
-  for (const auto* field : fields) {
-    if (IsNewerField(*field, current)) {
-      reflection.ClearField(&message, field);
-    } else if (field->cpp_type() == google::protobuf::FieldDescriptor::CPPTYPE_MESSAGE) {
-      if (!field->is_repeated())
-        RewriteMessage(*reflection.MutableMessage(&message, field), current);
-      for (int i = 0; field->is_repeated() && i < reflection.FieldSize(message, field); ++i)
-        RewriteMessage(*reflection.MutableRepeatedMessage(&message, field, i), current);
-    }
-  }
-  if (current > kCurrentProtocol)
-    reflection.MutableUnknownFields(&message)->AddVarint(kUnknownField, current);
-}
-
 void RewriteAsAdvertised(google::protobuf::MessageLite& message) {
-  EmulateProtocolVersion(message, OurProtocol());
+  // The cast is safe: no AppendFS message is generated for protobuf's lite runtime.
+  if (OurProtocol().current() > kCurrentProtocol)
+    AddUnknownFields(static_cast<google::protobuf::Message&>(message));
 }
 
 [[gnu::constructor]] void InstallEmulator() {
@@ -78,12 +48,17 @@ void WithholdPlans(google::protobuf::MessageLite& message) {
 
 }  // namespace
 
-std::span<const ProtocolAddition> ProtocolAdditions() { return kAdditions; }
-
-void EmulateProtocolVersion(google::protobuf::MessageLite& message,
-                            const v1::ProtocolVersion& advertised) {
-  // The cast is safe: no AppendFS message is generated for protobuf's lite runtime.
-  RewriteMessage(static_cast<google::protobuf::Message&>(message), advertised.current());
+void AddUnknownFields(google::protobuf::Message& message) {
+  const google::protobuf::Reflection& reflection = *message.GetReflection();
+  std::vector<const google::protobuf::FieldDescriptor*> fields;
+  reflection.ListFields(message, &fields);
+  for (const auto* field : fields) {
+    if (field->cpp_type() != google::protobuf::FieldDescriptor::CPPTYPE_MESSAGE) continue;
+    if (!field->is_repeated()) AddUnknownFields(*reflection.MutableMessage(&message, field));
+    for (int i = 0; field->is_repeated() && i < reflection.FieldSize(message, field); ++i)
+      AddUnknownFields(*reflection.MutableRepeatedMessage(&message, field, i));
+  }
+  reflection.MutableUnknownFields(&message)->AddVarint(kUnknownField, 1);
 }
 
 }  // namespace appendfs

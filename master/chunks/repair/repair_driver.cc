@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "common/str_cat.h"
+#include "common/util/plural.h"
+#include "common/util/units.h"
 #include "master/chunks/recovery/recovery_steps.h"
 #include "master/chunks/repair/replica_command.h"
 #include "master/state/reads.h"
@@ -143,10 +145,10 @@ void RepairDriver::Finish(const RepairTask& task, const absl::Status& status) {
 
 void RepairDriver::ReportIfDone() {
   if (replicas_made_ == 0 || planner_.waiting() > 0 || planner_.rechecking_all()) return;
-  const uint64_t mebibytes = (std::exchange(bytes_made_, 0) + (1 << 20) - 1) >> 20;
-  cluster_.events().Emit({"repair-done", ClusterEvent::Level::kInfo,
-                          StrCat(std::exchange(replicas_made_, 0), " replicas, ", mebibytes,
-                                 " MiB, were re-replicated: the repair queue is empty")});
+  cluster_.events().Emit(
+      {"repair-done", ClusterEvent::Level::kInfo,
+       StrCat("re-replicated ", Counted(std::exchange(replicas_made_, 0), "replica"), ", ",
+              BytesToString(std::exchange(bytes_made_, 0)), ": the repair queue is empty")});
 }
 
 }  // namespace appendfs

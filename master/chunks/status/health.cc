@@ -20,8 +20,6 @@ constexpr Duration kReportDuplicateFor = std::chrono::minutes(10);
 // How long a progress report is shown. A starting server sends one about once a second.
 constexpr Duration kReportStartingFor = std::chrono::seconds(10);
 
-std::string Mebibytes(uint64_t bytes) { return StrCat(bytes >> 20, " MiB"); }
-
 bool HasDisk(const ServerState& server) {
   return server.disks.empty() ||
          std::any_of(server.disks.begin(), server.disks.end(),
@@ -97,9 +95,9 @@ void AddLiveServerProblems(const ServerState& server, uint64_t chunk_bytes,
   else
     problems::Add(status, problems::kServerFull,
                   StrCat(Describe(server), " has no free space for another chunk: ",
-                         Mebibytes(server.available_bytes), " of ",
-                         Mebibytes(server.capacity_bytes), " are free, more than ",
-                         Mebibytes(chunk_bytes), " are needed: remove files, or add a disk ",
+                         BytesToString(server.available_bytes), " of ",
+                         BytesToString(server.capacity_bytes), " are free, more than ",
+                         BytesToString(chunk_bytes), " are needed: remove files, or add a disk ",
                          "or a chunkserver; see 'appendfs admin disks'"),
                   server.id);
 }

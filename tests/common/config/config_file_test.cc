@@ -120,6 +120,8 @@ TEST_F(ConfigFileTest, AmbiguousValue_IsRefusedUnlessQuoted) {
     EXPECT_THAT(Read(line), HasSubstr("several as [A, B]")) << line;
   EXPECT_EQ(Read("data-dir = \"/a /b\""), "");
   EXPECT_THAT(data_dirs_, ElementsAre("/a /b"));
+  EXPECT_EQ(Read("data-dir = /a, /b"), "");
+  EXPECT_THAT(data_dirs_, ElementsAre("/a", "/b"));
 }
 
 TEST_F(ConfigFileTest, ApostropheInAName_OpensNoQuotes) {

@@ -94,6 +94,7 @@ TEST(BucketConfig, Invalid_NamesTheCauseButNoValue) {
         {"bucket = b/c\nendpoint = http://s3.test\n", "prefix"},
         {"bucket = b\nendpoint = http://s3.test\nprefix = a/../b\n", "prefix"},
         {"hush\n", "f:1:"},
+        {"secret-key = \u201Chush\u201D\n", "typographic"},
         {"secret_key = hush\n", "secret-key"},
         {"secret-key = hush\n", "twice"},
         {"bucket = b\nendpoint = http://s3.test\ncredential-process = hush\n", "either"},

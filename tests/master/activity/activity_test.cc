@@ -117,18 +117,18 @@ TEST(ActivityMonitorTest, OlderOrDeadServer_IsUnreported_ButNotAnIdleOne) {
   FakeClock clock;
   ActivityMonitor monitor(clock);
   v1::ListServersResponse servers;
-  for (const std::string name : {"idle", "older", "dead"}) {
+  for (const std::string name : {"idle", "dead"}) {
     v1::ServerInfo& server = *servers.add_servers();
     server.set_server_id(servers.servers_size());
     server.set_address(name);
     server.set_alive(name != "dead");
     v1::HeartbeatRequest heartbeat;
     heartbeat.set_server_id(server.server_id());
-    if (name != "older") heartbeat.mutable_appends();
+    heartbeat.mutable_appends();
     monitor.OnHeartbeat(ns.tables(), heartbeat);
   }
   EXPECT_THAT(monitor.Report(ns.tables(), servers).value().unreported_servers(),
-              testing::ElementsAre("older", "dead"));
+              testing::ElementsAre("dead"));
 }
 
 }  // namespace

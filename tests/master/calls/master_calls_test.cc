@@ -85,7 +85,7 @@ TEST_F(MasterCallsTest, OpenSession_WrongClusterOrVersion_IsRefused) {
   request.mutable_version()->set_current(kCurrentProtocol + 3);
   EXPECT_TRUE(HasReason(open(request), v1::VERSION_MISMATCH));
   EXPECT_THAT(std::string(open(request).message()),
-              HasSubstr(StrCat(kCurrentProtocol + 1, "-", kCurrentProtocol + 3)));
+              HasSubstr(StrCat("protocol ", kCurrentProtocol + 3)));
   request.clear_version();
   EXPECT_TRUE(HasReason(open(request), v1::VERSION_MISMATCH));
   request = SessionRequest();

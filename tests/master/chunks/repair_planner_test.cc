@@ -173,11 +173,14 @@ TEST_F(RepairPlannerTest, PlanBriefly_LeavesScanAndBacklogToPlan) {
   EXPECT_EQ(planner_.waiting(), 0u);
 }
 
-TEST_F(RepairPlannerTest, NoSource_NothingIsInvented) {
+TEST_F(RepairPlannerTest, NoSource_IsSalvagedAndNotCopied) {
   AddServers(3);
   AddChunk({{1, ReplicaHealth::kDamaged}, {2, ReplicaHealth::kDamaged}});
   Pass(seconds(30), {1, 2, 3});
-  EXPECT_TRUE(Plan().empty());
+  const std::vector<RepairTask> tasks = Plan();
+  ASSERT_EQ(tasks.size(), 1u);
+  EXPECT_EQ(tasks[0].kind, Kind::kConform);
+  EXPECT_TRUE(tasks[0].salvage);
 }
 
 TEST_F(RepairPlannerTest, FourGood_DeletedOnFullestIfAllAreConfirmed) {

@@ -17,11 +17,13 @@ class ClusterVersionTest : public testing::Test {
     v1::MasterState& master = *masters_.add_masters();
     master.mutable_member()->set_address(address);
     master.set_protocol(protocol);
+    master.set_reachable(true);
   }
   void AddServer(const std::string& address, uint32_t protocol) {
     v1::ServerInfo& server = *servers_.add_servers();
     server.set_address(address);
     server.set_protocol(protocol);
+    server.set_alive(true);
   }
   v1::ClusterVersion Find() { return *FindClusterVersion(ns_.tables(), masters_, servers_); }
   void Raise() {
@@ -56,6 +58,15 @@ TEST_F(ClusterVersionTest, OlderAndUnknownServers_HoldItBackUntilItIsRaised) {
   Raise();
   EXPECT_EQ(Find().current(), Find().available());
   EXPECT_THAT(Find().held_back_by(), testing::IsEmpty());
+}
+
+TEST_F(ClusterVersionTest, UpgradedServerThatIsDown_HoldsItBack) {
+  AddMaster("m", kCurrentProtocol);
+  AddServer("c", kCurrentProtocol);
+  EXPECT_THAT(Find().held_back_by(), testing::IsEmpty());
+  masters_.mutable_masters(0)->set_reachable(false);
+  servers_.mutable_servers(0)->set_alive(false);
+  EXPECT_THAT(Find().held_back_by(), testing::ElementsAre("master m", "chunkserver c"));
 }
 
 TEST_F(ClusterVersionTest, NewLeader_LiftsAnEarlierFormatToThePreviousRelease_AndLowersNone) {

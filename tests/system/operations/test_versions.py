@@ -81,7 +81,7 @@ def test_release_is_the_same_everywhere() -> None:
 def test_cluster_version_waits_for_the_last_server_and_then_refuses_older_ones(
         make_cluster) -> None:
     cluster = make_cluster(mounts=1, closed=False, settings={"APPENDFS_PROTOCOL": "14-14"})
-    assert cluster.admin_status()["cluster_version"] is None
+    assert cluster.admin_status()["cluster_version"]["current"] == 11
     for name in ("cs2", "cs3", "master"):
         restart_as(cluster, name, "14-15")
     last = f"chunkserver {cluster.process('cs1')['address']}"
@@ -94,7 +94,8 @@ def test_cluster_version_waits_for_the_last_server_and_then_refuses_older_ones(
     restart_as(cluster, "master", "14-15")
     wait_until(lambda: cluster.admin_status()["cluster_version"] == held)
 
-    restart_as(cluster, "cs1", "14-15")
+    run(EMULATING_APPENDFS, "cluster", "restart", "cs1", "--dir", cluster.dir,
+        env=environment(APPENDFS_PROTOCOL="14-15"))
     raised = {"current": 12, "available": 12, "held_back_by": []}
     wait_until(lambda: cluster.admin_status()["cluster_version"] == raised)
     cluster.wait_healthy()
@@ -108,3 +109,5 @@ def test_cluster_version_waits_for_the_last_server_and_then_refuses_older_ones(
         env=environment(APPENDFS_MASTER=cluster.master, APPENDFS_PROTOCOL="14-14"),
     )
     assert older.returncode != 0 and "cluster version has been raised" in older.stderr
+    events = cluster.cli("admin", "events").stdout
+    assert "cluster-version-raised" in events and "server-refused" in events

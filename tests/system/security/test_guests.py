@@ -126,7 +126,7 @@ def test_refusals_tell_nothing_about_the_outside(shared: Cluster) -> None:
     finally:
         socket = f"unix:{shared.process('master')['data_dir']}/admin.sock"
         run(APPENDFS, "retain", "/tenants", "off", env=environment(APPENDFS_MASTER=socket))
-    assert "quota" in full and "3" not in full and "1 hour" in kept
+    assert "quota" in full and "3" not in full and "for 1h " in kept
     assert not any(name in full + kept for name in ("tenants", "acme"))
 
 
