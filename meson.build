@@ -7,7 +7,6 @@ project('appendfs', 'cpp',
   default_options: [
     'unity=on',
     'unity_size=128',
-    'cpp_std=c++20',
     'buildtype=release',
     'optimization=2',
     'b_ndebug=false',
@@ -17,6 +16,17 @@ project('appendfs', 'cpp',
   ])
 
 cpp = meson.get_compiler('cpp')
+is_gcc = cpp.get_id() == 'gcc'
+assert(cpp.version().version_compare(is_gcc ? '>=16' : '>=22'),
+  'AppendFS needs GCC 16 or Clang 22, but the compiler is @0@ @1@: set CXX'.format(cpp.get_id(), cpp.version()))
+# Debian 12's Meson does not know this value of `cpp_std`.
+add_project_arguments('-std=c++23', language: 'cpp')
+# Its Abseil forgets <cstdint>, and includes <ciso646>, which warns.
+add_project_arguments('-includecstdint', '-Wno-cpp', language: 'cpp')
+# The packages and libappendfs run on hosts whose C++ runtime is older than the compiler's.
+if is_gcc and get_option('b_sanitize') == 'none'
+  add_project_link_arguments('-static-libstdc++', language: 'cpp')
+endif
 add_project_arguments('-D_FILE_OFFSET_BITS=64', language: 'cpp')
 # Unity builds include sources by their absolute path. With that path in __FILE__, ccache could not
 # share its results between checkouts.

@@ -18,7 +18,7 @@ inline constexpr uint32_t kCurrentProtocol = 15;
 // Lets a test program speak another protocol version (tests/emulation).
 struct ProtocolEmulator {
   uint32_t lowest = 0, current = 0;  // the versions to advertise
-  // Rewrites a message that is about to be sent, or was just received.
+  // Rewrites a message that is about to be sent on a link.
   void (*rewrite)(google::protobuf::MessageLite& message) = nullptr;
 };
 // Null in the installed programs. A test program sets it before main().

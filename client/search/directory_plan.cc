@@ -198,10 +198,8 @@ absl::StatusOr<DirectoryPage> DirectoryPlan::ReadDirectory(InodeId inode, std::s
       if (!status.growing) page.entries.back().status = status;
     }
   std::ranges::stable_sort(page.entries, {}, &DirectoryEntry::name);
-  // Clang 14, which builds the fuzzers, cannot compile std::ranges::unique.
-  const auto is_same = [](const auto& a, const auto& b) { return a.name == b.name; };
-  page.entries.erase(std::unique(page.entries.begin(), page.entries.end(), is_same),
-                     page.entries.end());
+  const auto repeated = std::ranges::unique(page.entries, {}, &DirectoryEntry::name);
+  page.entries.erase(repeated.begin(), repeated.end());
   return PageAfter(page, after);
 }
 

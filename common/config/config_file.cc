@@ -123,7 +123,7 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
       value += StrCat(" ", ConfigLineText(lines[++i]));
     // Taken literally, "/a /b" would start a server in a new, empty directory.
     if (value.starts_with('/')) absl::StrReplaceAll({{", /", ",/"}}, &value);
-    if (HasTypography(value) || (value.starts_with('/') && value.find(" /") != value.npos))
+    if (HasTypography(value) || (value.starts_with('/') && value.contains(" /")))
       refuse(StrCat("the value of '", name,
                     "' has a space between paths, a no-break space or a "
                     "typographic quote: write one value as \"A\", and several as [A, B]"));

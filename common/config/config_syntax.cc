@@ -32,8 +32,7 @@ std::string_view ConfigLineText(std::string_view line) {
 }
 
 bool HasTypography(std::string_view value) {
-  return !value.starts_with('"') &&
-         (value.find("\u201C") != value.npos || value.find("\u00A0") != value.npos);
+  return !value.starts_with('"') && (value.contains("\u201C") || value.contains("\u00A0"));
 }
 
 std::string TakeConfigValue(std::string_view& text, std::string_view ends) {

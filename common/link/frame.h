@@ -89,7 +89,6 @@ absl::StatusOr<Message> ParseHeader(const FrameParser::Frame& frame) {
   Message message;
   if (!message.ParseFromArray(frame.header.data(), static_cast<int>(frame.header.size())))
     return MakeError(v1::INVALID, "received a message that cannot be parsed");
-  if (protocol_emulator) protocol_emulator->rewrite(message);
   return message;
 }
 

@@ -16,18 +16,17 @@ import json
 import os
 import re
 import shlex
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
 from typing import NamedTuple
 
-# Version 22 does not run its checks on system headers, which halves the time.
-CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy"
+CLANG, CLANG_TIDY = "clang++-22", "clang-tidy-22"
+# Clang would otherwise read the standard library of Debian's older GCC.
+STANDARD_LIBRARY = "--gcc-install-dir=" + os.path.dirname(
+    subprocess.check_output([os.environ.get("CXX", "c++"), "-print-libgcc-file-name"], text=True))
 CLANG_FLAGS = [
-    "-Wthread-safety", "-Werror=thread-safety", "-Wno-unknown-warning-option",
-    # Clang 22 reports one inside std::stable_sort of libstdc++ 12. GCC reports those in our code.
-    "-Wno-deprecated-declarations",
+    STANDARD_LIBRARY, "-Wthread-safety", "-Werror=thread-safety", "-Wno-unknown-warning-option",
 ]
 DROPPED = {"-c", "-MD", "-MQ", "-MF", "-o"}
 # Limits the memory for a unit, and the time to check it again after an edit.
@@ -153,7 +152,7 @@ def merged(build: str, units: list[Unit]) -> Iterator[Unit]:
 
 
 def preprocessed(build: str, unit: Unit) -> bytes:
-    command = ["clang++", "-E", "-P", *unit.flags, unit.file]
+    command = [CLANG, STANDARD_LIBRARY, "-E", "-P", *unit.flags, unit.file]
     text = subprocess.run(command, cwd=build, capture_output=True).stdout
     return text.replace(os.fsencode(os.getcwd()), b"")  # __FILE__ names the checkout
 
@@ -170,7 +169,7 @@ def fingerprint(mode: str, build: str, unit: Unit, configuration: bytes) -> str:
 
 def command_of(mode: str, unit: Unit) -> list[str]:
     if mode == "syntax":
-        return ["clang++", "-fsyntax-only", *CLANG_FLAGS, *unit.flags, unit.file]
+        return [CLANG, "-fsyntax-only", *CLANG_FLAGS, *unit.flags, unit.file]
     return [CLANG_TIDY, "--quiet", "--warnings-as-errors=*", unit.file, "--",
             *CLANG_FLAGS, *unit.flags]
 

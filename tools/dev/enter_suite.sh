@@ -14,6 +14,16 @@ mount --bind "$root" "$root"
 for name in dev proc sys; do
   mount --rbind "/$name" "$root/$name"
 done
+# No Debian release has GCC 16, so the system borrows this machine's, unless that is part of /usr.
+compiler=$(realpath "$(command -v "${CXX:-c++}")")
+prefix=$(realpath "$(dirname "$("$compiler" -print-libgcc-file-name)")/../../../..")
+if [ "$prefix" != /usr ]; then
+  mkdir -p "$root$prefix" "$(dirname "$root$compiler")"
+  touch "$root$compiler"
+  mount --bind "$prefix" "$root$prefix"
+  mount --bind "$compiler" "$root$compiler"
+  export CXX=$compiler
+fi
 mount --bind . "$root/src"
 mount --bind "$directory/build" "$root/src/build"
 # Not chroot, which a test would leave whenever it enters another mount namespace.

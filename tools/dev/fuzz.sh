@@ -1,6 +1,6 @@
 # Sourced by ./dev: libFuzzer on the parsers (tests/fuzz).
 
-FUZZ_PACKAGES=(clang libclang-rt-14-dev llvm-14) # llvm-14 puts names into stack traces
+FUZZ_PACKAGES=(clang-22 libclang-rt-22-dev llvm-22) # llvm-22 puts names into stack traces
 FUZZ_BUILD=$BUILD-fuzz
 FUZZER=$FUZZ_BUILD/tests/fuzz/libfuzzer/appendfs-fuzz
 # An input may take 10 s, and one allocation the 64 MiB of the largest link frame.
@@ -54,7 +54,8 @@ verb_fuzz() {
     touch "$FUZZ_BUILD/meson-private/coredata.dat" # makes ninja configure again
     ninja -C "$FUZZ_BUILD" build.ninja >/dev/null || true # compile shows the error
   fi
-  CXX=clang++ configure "$FUZZ_BUILD" -Dtests=false -Dfuzz=true -Dconsensus=disabled
+  CXX="clang++-22 --gcc-install-dir=$(dirname "$(c++ -print-libgcc-file-name)")" \
+    configure "$FUZZ_BUILD" -Dtests=false -Dfuzz=true -Dconsensus=disabled
   compile "$FUZZ_BUILD" "${FUZZER#"$FUZZ_BUILD"/}"
   mapfile -t known < <("$FUZZER" --list)
   [ ${#known[@]} -gt 0 ] || die "fuzz: $FUZZER does not start (see above)"

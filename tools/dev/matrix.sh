@@ -67,7 +67,8 @@ in_previous_release() {
   git archive "$UPGRADE_FROM" | tar -x -C "$previous"
   (
     cd "$previous" || exit
-    configure build -Dtests=false -Doptimization=0
+    # That release was built with Debian's compiler.
+    CXX="ccache /usr/bin/g++" configure build -Dtests=false -Doptimization=0
     ./dev "$@"
   )
 }
@@ -195,11 +196,12 @@ unpack_arm64_libraries() {
 matrix_arm64() {
   local directory=$BUILD-arm64
   local root=$PWD/$directory/root
-  install_packages g++-aarch64-linux-gnu qemu-user
+  # Debian's cross GCC is too old, and only supplies the linker and the standard library.
+  install_packages clang-22 g++-aarch64-linux-gnu qemu-user
   unpack_arm64_libraries "$root"
   cat >"$directory/cross.ini" <<TEXT
 [binaries]
-cpp = ['aarch64-linux-gnu-g++', '--sysroot=$root']
+cpp = ['clang++-22', '--target=aarch64-linux-gnu', '--sysroot=$root', '--gcc-toolchain=/usr']
 ar = 'aarch64-linux-gnu-ar'
 strip = 'aarch64-linux-gnu-strip'
 pkgconfig = 'pkg-config'

@@ -1,6 +1,7 @@
 # Sourced by ./dev: Debian packages. A verb installs what it needs, and no more.
 
-# To build and to run: all that `up` installs.
+# To build and to run: all that `up` installs. The compiler is GCC 16, which Debian does not have;
+# its g++ brings the C library's headers and the linkers.
 BUILD_PACKAGES=(
   meson ninja-build g++ ccache pkg-config patchelf
   libfuse3-dev libgrpc++-dev protobuf-compiler protobuf-compiler-grpc libprotobuf-dev
@@ -53,7 +54,7 @@ else
 fi
 
 # What `check` adds to that.
-CHECK_PACKAGES=(clang clang-tidy clang-format flake8 mypy shellcheck)
+CHECK_PACKAGES=(clang-22 clang-tidy-22 clang-format flake8 mypy shellcheck)
 
 # Packages that cannot be installed beside the others (there may be one syslogd only), or bring much that is not needed. They
 # are unpacked here, each into a directory of its name, and run from there.
@@ -94,13 +95,6 @@ unpack_packages() {
   local skipped='is not available: its tests will be skipped'
   unpack syslog-ng-core syslog-ng-core || note "syslog-ng $skipped"
   unpack prometheus "${PROMETHEUS_PACKAGES[@]}" || note "Prometheus $skipped"
-}
-
-# Debian 12 has this version only in its security archive. Without it, the default version runs the
-# same checks more slowly.
-install_fast_clang_tidy() {
-  ! command -v clang-tidy-22 >/dev/null && [ "$(id -u)" -eq 0 ] || return 0
-  (install_packages clang-tidy-22) || note "clang-tidy-22 is not available: using clang-tidy instead"
 }
 
 # install_s3_servers: for the archive's tests. Debian has none, so they are from conda-forge.

@@ -197,7 +197,6 @@ verb_test() {
       ;;
     --checks | --ci)
       prepare "${CHECK_PACKAGES[@]}"
-      install_fast_clang_tidy
       idle_stage 'static checks' "$BUILD/checks.xml" bash -euo pipefail -c \
         "$(declare -p BUILD PYTHON; declare -f die); source tools/dev/check.sh; run_checks all"
       default_tier

@@ -29,7 +29,8 @@ def build_library(build: Path, out: Path) -> None:
     client = out / "appendfs" / "appendfs-client.so"
     options = libraries_of("grpc++", "protobuf", "libglog", "libisal", "openssl")
     archives = link(
-        client, "-shared", f"-Wl,--version-script={SOURCE}/client/c/client.map",
+        client, "-shared", "-static-libstdc++",
+        f"-Wl,--version-script={SOURCE}/client/c/client.map",
         "-Wl,--undefined=appendfs_client_calls", *inputs_of(build, CLIENT),
         "-l:libgrpc++_reflection.a",
         *(f"-l:lib{option[2:]}.a" if option in STATIC else option for option in options),

@@ -20,7 +20,7 @@ def build_programs(build: Path, out: Path) -> None:
         # The futex shim is compiled again, in its variant for static programs.
         inputs = [path for path in inputs_of(build, target) if "wait_clock" not in path.name]
         used |= link(
-            out / installed, "-static-pie", "-std=c++20", "-O2", f"-I{SOURCE}",
+            out / installed, "-static-pie", "-std=c++23", "-O2", f"-I{SOURCE}",
             "-DAPPENDFS_STATIC", "-Wl,--wrap=syscall", SOURCE / "common/os/futex_monotonic_shim.cc",
             SOURCE / "tools/dist/builtin_name_services.cc", *inputs,
             f"-L{archives}", "-lgrpc++_reflection", "-lbz2", *libraries,

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <iterator>
 #include <optional>
+#include <ranges>
 #include <span>
 #include <string>
 #include <utility>
@@ -134,52 +134,6 @@ struct ServerState {
 // Returns "chunkserver 3 (host:9410)", for messages to operators.
 std::string Describe(const ServerState& server);
 
-// A range over the servers in a ServerTable that are members of the cluster. (Clang 14 cannot
-// compile the standard library's views.)
-class KnownServers {
- public:
-  class Iterator {
-   public:
-    using iterator_category = std::forward_iterator_tag;
-    using value_type = ServerState;
-    using difference_type = std::ptrdiff_t;
-    using pointer = const ServerState*;
-    using reference = const ServerState&;
-
-    Iterator() = default;
-    Iterator(const ServerState* at, const ServerState* end) : at_(at), end_(end) { Skip(); }
-    const ServerState& operator*() const { return *at_; }
-    const ServerState* operator->() const { return at_; }
-    Iterator& operator++() {
-      ++at_;
-      Skip();
-      return *this;
-    }
-    Iterator operator++(int) {
-      Iterator before = *this;
-      ++*this;
-      return before;
-    }
-    bool operator==(const Iterator& other) const { return at_ == other.at_; }
-
-   private:
-    void Skip() {
-      while (at_ != end_ && !at_->known) ++at_;
-    }
-    const ServerState* at_ = nullptr;
-    const ServerState* end_ = nullptr;
-  };
-
-  explicit KnownServers(const std::vector<ServerState>& servers)
-      : begin_(servers.data()), end_(servers.data() + servers.size()) {}
-  Iterator begin() const { return {begin_, end_}; }
-  Iterator end() const { return {end_, end_}; }
-
- private:
-  const ServerState* begin_;
-  const ServerState* end_;
-};
-
 struct ServerTableOptions {
   Duration dead_after{};  // a server is declared dead after this long without a heartbeat
   // Like `dead_after`, for a server that has not registered with this master yet.
@@ -278,7 +232,7 @@ class ServerTable {
   // Returns the addresses of `sources`, starting with those that `target` can reach.
   std::vector<v1::ServerAddress> SourcesFor(ServerId target, std::vector<ServerId> sources) const;
   // Returns all servers that are members of the cluster.
-  KnownServers all() const { return KnownServers(servers_); }
+  auto all() const { return servers_ | std::views::filter(&ServerState::known); }
   // Returns the live servers for placement. With `leaving`, draining servers are included as
   // suspects.
   std::vector<PlacementCandidate> Candidates(Duration now, bool leaving = false) const;

@@ -126,7 +126,7 @@ absl::btree_map<ServerId, ServerState::Links> LinkTable::Summarize(Duration now)
   for (const auto& [id, expiry] : silent_but_running_) {
     // A new server may have taken over the address.
     const ServerState& server = *servers_.Find(id);
-    const KnownServers known = servers_.all();
+    auto known = servers_.all();
     if (std::none_of(known.begin(), known.end(), [&](const ServerState& other) {
           return other.alive && other.address == server.address;
         }))

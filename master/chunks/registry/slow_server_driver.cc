@@ -116,7 +116,7 @@ bool SlowServerDriver::ShouldReplacePrimary(const OpenChunk& chunk) const {
 // Asking the primary to end its chunks would be gentler, but would depend on the slow server, and
 // would also seal the chunks of idle files. A recovery parks those, and they keep all replicas.
 void SlowServerDriver::ReplacePrimaries() {
-  const KnownServers all = cluster_.servers.all();
+  auto all = cluster_.servers.all();
   if (std::none_of(all.begin(), all.end(), [](const ServerState& server) {
         return server.alive && server.IsPoorPrimary() && server.primaries > 0;
       }))

@@ -414,13 +414,13 @@ absl::StatusOr<ChunkPlacement> TailDriver::Place(PrimaryHint hint) {
 
 bool TailDriver::ExpectsMoreServers(Duration now) const {
   if (now - cluster_.started() > kRegistrationWindow) return false;
-  const KnownServers all = cluster_.servers.all();
+  auto all = cluster_.servers.all();
   return std::any_of(all.begin(), all.end(),
                      [](const ServerState& server) { return server.registration == 0; });
 }
 
 bool TailDriver::HasServerInGrace() const {
-  const KnownServers all = cluster_.servers.all();
+  auto all = cluster_.servers.all();
   return std::any_of(all.begin(), all.end(), [](const ServerState& server) {
     return !server.alive && !server.declared_dead;
   });

@@ -32,7 +32,7 @@ class DistantNetwork(Network):
     def _join(self) -> None:
         with tempfile.TemporaryDirectory(prefix="appendfs-relay-") as directory:
             program = Path(directory) / "relay"
-            run("c++", "-std=c++20", "-O1", "-Wall", "-Wextra", "-o", program, RELAY)
+            run("c++", "-std=c++23", "-O1", "-Wall", "-Wextra", "-o", program, RELAY)
             namespaces = [self._switch, *(self._namespace(host) for host in self.addresses)]
             self._relay = subprocess.Popen(
                 [*DIES_WITH_US, str(program), *namespaces],
