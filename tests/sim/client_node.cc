@@ -175,7 +175,10 @@ class ClientNode::Process final : private Session::Listener {
         !(daemon_ && std::ranges::all_of(node_.mount_.programs, &LogProgram::is_closed)))
       return false;
     // The record of a call that has timed out may still be queued.
-    const auto has_queue = [](const File& file) { return file.appender->queued_bytes() > 0; };
+    const auto has_queue = [](const File& file) {
+      return file.appender &&
+             file.appender->queued_bytes() > 0;  // null until the process has begun
+    };
     return outstanding_.empty() && std::ranges::none_of(files_, has_queue) &&
            (!spool_ || spool_->empty());
   }

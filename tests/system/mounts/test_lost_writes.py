@@ -105,7 +105,9 @@ def test_a_line_that_a_shell_appends_is_stored_or_refused(trouble):
     said["old"] = bash(f"echo old >> {directory}/old", check=False).returncode
     said["both"] = bash(f"(echo one; echo two) > {directory}/both", check=False).returncode
     said["kept"] = shell("echo kept >&3")
-    assert said["new"] != 0 and said["both"] != 0, "there was no room for a new file"
+    assert said["both"] != 0, "there was no room for a new file"
+    # The first line of an outage may already have been sent, and then stays queued.
+    assert said["new"] != 0 or isinstance(trouble, TooFewServers)
     trouble.end()
 
     def check():
