@@ -21,8 +21,9 @@ assert(cpp.version().version_compare(is_gcc ? '>=16' : '>=22'),
   'AppendFS needs GCC 16 or Clang 22, but the compiler is @0@ @1@: set CXX'.format(cpp.get_id(), cpp.version()))
 # Debian 12's Meson does not know this value of `cpp_std`.
 add_project_arguments('-std=c++23', language: 'cpp')
-# Its Abseil forgets <cstdint>, and includes <ciso646>, which warns.
-add_project_arguments('-includecstdint', '-Wno-cpp', language: 'cpp')
+# Its Abseil forgets <cstdint>, includes <ciso646>, which warns, and has an empty hash table that GCC
+# believes to be freed.
+add_project_arguments('-includecstdint', '-Wno-cpp', '-Wno-free-nonheap-object', language: 'cpp')
 # The packages and libappendfs run on hosts whose C++ runtime is older than the compiler's.
 if is_gcc and get_option('b_sanitize') == 'none'
   add_project_link_arguments('-static-libstdc++', language: 'cpp')
@@ -42,7 +43,9 @@ add_project_arguments(cpp.get_supported_arguments(
 add_project_arguments('-Werror=format-security', cpp.get_supported_arguments(
   '-fstack-protector-strong', '-fstack-clash-protection', '-fcf-protection',
   '-mbranch-protection=standard'), language: 'cpp')
-add_project_link_arguments('-Wl,-z,relro', language: 'cpp')
+# Only Debian's own compiler and linker default to the last two; the symbol packages need the id.
+add_project_link_arguments('-Wl,-z,relro', '-Wl,--build-id', '-Wl,--enable-new-dtags',
+  language: 'cpp')
 # The fortified functions need optimization, and hide calls from the sanitizers.
 if get_option('optimization') != '0' and get_option('b_sanitize') == 'none' and not get_option('fuzz')
   add_project_arguments('-U_FORTIFY_SOURCE', '-D_FORTIFY_SOURCE=2', language: 'cpp')
