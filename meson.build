@@ -24,9 +24,11 @@ add_project_arguments('-std=c++23', language: 'cpp')
 # Its Abseil forgets <cstdint>, includes <ciso646>, which warns, and has an empty hash table that GCC
 # believes to be freed.
 add_project_arguments('-includecstdint', '-Wno-cpp', '-Wno-free-nonheap-object', language: 'cpp')
-# The packages and libappendfs run on hosts whose C++ runtime is older than the compiler's.
+# The packages and libappendfs run on hosts whose C++ runtime is older than the compiler's. A program
+# exports its copy, so that Debian's libraries use it too: if the two copies share only some of their
+# symbols, they disagree on the indexes of locale facets, and crash.
 if is_gcc and get_option('b_sanitize') == 'none'
-  add_project_link_arguments('-static-libstdc++', language: 'cpp')
+  add_project_link_arguments('-static-libstdc++', '-Wl,--export-dynamic', language: 'cpp')
 endif
 add_project_arguments('-D_FILE_OFFSET_BITS=64', language: 'cpp')
 # Unity builds include sources by their absolute path. With that path in __FILE__, ccache could not
