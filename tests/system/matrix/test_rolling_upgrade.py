@@ -142,13 +142,13 @@ def check_released_servers_are_refused(cluster: MixedCluster, released: Path, lo
     cluster.restart("cs1")
     cluster.wait_healthy()
 
-    # A follower's tables have the new format only when it has caught up.
-    wait_until(lambda: not any(one["entries_behind"] for one in cluster.master_states().values()),
-               PATIENCE)
-    await_refusal(cluster, "master1", f"the metadata has format {CURRENT_CLUSTER_VERSION}",
+    # A replicated master of 0.6.0 reads the format only when it leads, so the others refuse it.
+    await_refusal(cluster, "master1", f"version has been raised to {CURRENT_CLUSTER_VERSION}",
                   appendfs)
-    wait_until(lambda: cluster.process("master1")["state"] == "dead", PATIENCE)
+    wait_until(cluster.leader, PATIENCE)
     load.rotate_and_ship(released)
+    assert not cluster.master_states()[cluster.process("master1")["address"]]["reachable"]
+    cluster.kill("master1")
     cluster.restart("master1")
     wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
     elect(cluster, "master1")
