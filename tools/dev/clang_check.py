@@ -147,7 +147,9 @@ def merged(build: str, units: list[Unit]) -> Iterator[Unit]:
         sources = [source for member in members for source in member.sources]
         with open(os.path.join(build, name), "w", encoding="utf-8") as file:
             file.writelines(f"#include<{source}>\n" for source in sources)
-        flags = [flag for member in members for flag in member.flags]
+        # All members have the same -include, which clang-tidy would report as a duplicate.
+        flags = members[0].flags + [flag for member in members[1:] for flag in member.flags
+                                    if not flag.startswith("-include")]
         yield Unit(name, flags, sources, tuple(members))
 
 

@@ -38,9 +38,9 @@ c++ -O2 "${features[@]}" -c httplib/httplib.cc
 ar rcs "$out/libcpp-httplib.a" httplib.o
 
 # Debian's libglog.a needs libunwind.a, which is not position-independent and would cost the
-# programs their address space randomization.
+# programs their address space randomization. CMake 4 refuses the policies that glog 0.6 asks for.
 cmake -S google-glog-*/ -B glog -DCMAKE_CXX_FLAGS=-O2 -DBUILD_SHARED_LIBS=OFF -DBUILD_TESTING=OFF \
-  -DWITH_UNWIND=OFF -DWITH_GTEST=OFF
+  -DWITH_UNWIND=OFF -DWITH_GTEST=OFF -DCMAKE_POLICY_VERSION_MINIMUM=3.5
 cmake --build glog
 cp glog/libglog.a "$out"
 

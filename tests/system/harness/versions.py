@@ -14,6 +14,7 @@ from tools import fails_with, run, wait_until
 
 _PROTOCOLS = dict(re.findall(r"k(Lowest|Current)Protocol = (\d+)",
                              (CHECKOUT / "common/protocol.h").read_text()))
+CURRENT_PROTOCOL = int(_PROTOCOLS["Current"])
 # The lowest wire version that this release accepts is that of the previous release.
 CURRENT_WIRE = "{Lowest}-{Current}".format_map(_PROTOCOLS)
 PREVIOUS_WIRE = "{Lowest}-{Lowest}".format_map(_PROTOCOLS)

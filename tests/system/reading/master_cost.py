@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from cluster import APPENDFS, PATIENCE, STAGE, Cluster, environment
 from operations.scrape import metrics
+from harness.versions import CURRENT_PROTOCOL
 from tools import daemon, next_second, run, wait_until
 
 CHECKOUT = Path(__file__).resolve().parents[3]
@@ -45,7 +46,8 @@ def rotator(cluster: Cluster) -> Iterator[Callable[[str], None]]:
         send = channel.unary_unary("/appendfs.v1.Rotation/RotateFile")
 
         def rotate(path: str) -> None:
-            request = messages.RotateFileRequest(version={"current": 13}, path=path.encode())
+            request = messages.RotateFileRequest(version={"current": CURRENT_PROTOCOL},
+                                                 path=path.encode())
             response = send(request.SerializeToString(), timeout=PATIENCE)
             assert messages.RotateFileResponse.FromString(response).rotated_path, path
 
