@@ -100,8 +100,9 @@ def test_cluster_version_waits_for_the_last_server_and_then_refuses_older_ones(
     wait_until(lambda: cluster.admin_status()["cluster_version"] == raised)
     cluster.wait_healthy()
     assert "upgrade:" not in cluster.cli("admin", "status").stdout
-    assert cluster.admin_status()["versions"] == [
-        {"version": RELEASE, "masters": 1, "chunkservers": 3, "clients": 1}]
+    # A restarted master learns a client's release from its next keep-alive.
+    wait_until(lambda: cluster.admin_status()["versions"] == [
+        {"version": RELEASE, "masters": 1, "chunkservers": 3, "clients": 1}])
 
     older = run(
         EMULATING_APPENDFS.with_name("appendfs-chunkserver"), "--data-dir", cluster.dir / "older",
