@@ -24,6 +24,10 @@ add_project_arguments('-std=c++23', language: 'cpp')
 # Its Abseil forgets <cstdint>, includes <ciso646>, which warns, and has an empty hash table that GCC
 # believes to be freed.
 add_project_arguments('-includecstdint', '-Wno-cpp', '-Wno-free-nonheap-object', language: 'cpp')
+# Since version 18, Clang mangles some templates differently from the GCC that built Debian's Abseil.
+if not is_gcc
+  add_project_arguments('-fclang-abi-compat=17', language: 'cpp')
+endif
 # The packages and libappendfs run on hosts whose C++ runtime is older than the compiler's. A program
 # exports its copy, so that Debian's libraries use it too: if the two copies share only some of their
 # symbols, they disagree on the indexes of locale facets, and crash.
