@@ -1,7 +1,7 @@
 # Sourced by ./dev: Debian packages. A verb installs what it needs, and no more.
 
 # To build and to run: all that `up` installs. The compiler is GCC 16, which Debian does not have;
-# its g++ brings the C library's headers and the linkers.
+# Debian's g++ brings the C library's headers and the linkers.
 BUILD_PACKAGES=(
   meson ninja-build g++ ccache pkg-config patchelf
   libfuse3-dev libgrpc++-dev protobuf-compiler protobuf-compiler-grpc libprotobuf-dev
