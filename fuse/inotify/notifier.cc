@@ -16,11 +16,13 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <csignal>
 #include <cstdio>
 #include <cstring>
 #include <memory>
 #include <utility>
 
+#include "absl/cleanup/cleanup.h"
 #include "common/os/unique_fd.h"
 
 // Before 2.36, glibc lacks the new mount calls, and this header must follow <sys/mount.h>.
@@ -180,6 +182,11 @@ bool TryNotifierCalls(bool read_only) {
 
 bool CanRunNotifier(bool read_only) {
   if (geteuid() != 0 || !HasNotifierCapabilities()) return false;
+  // A signal that ends this process must wait for the child, which would otherwise be left behind.
+  sigset_t all, before;
+  sigfillset(&all);
+  pthread_sigmask(SIG_BLOCK, &all, &before);
+  const absl::Cleanup unblock = [&before] { pthread_sigmask(SIG_SETMASK, &before, nullptr); };
   // A child makes the calls, because a seccomp filter may kill the caller.
   const pid_t child = fork();
   if (child == 0) _exit(TryNotifierCalls(read_only) ? 0 : 1);

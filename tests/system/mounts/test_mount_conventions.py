@@ -4,6 +4,7 @@ import errno
 import os
 import signal
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -248,7 +249,11 @@ def test_signal_ends_the_wait_for_a_master(point, number):
         [*DIES_WITH_US, MOUNT, f"127.0.0.1:{free_port()}", point, "-o", "connect_timeout=10m"],
         env=environment(),
     )
-    (child,) = wait_until(lambda: children(waiting.pid))
+    # Without a pause, this also meets the short-lived child that tests for inotify support.
+    deadline = time.monotonic() + 60
+    while not (found := children(waiting.pid)):
+        assert time.monotonic() < deadline, "the mount has started no process"
+    (child,) = found
     waiting.send_signal(number)
     assert waiting.wait(60) == -number
     assert not os.path.exists(f"/proc/{child}")
