@@ -155,13 +155,13 @@ def test_files_are_always_ready(file):
 
 
 @call("inotify")
-def test_only_what_is_done_on_this_mount_is_told(here):
+def test_changes_of_this_mount_and_of_others_are_told(here):
     in_modify, in_create = 0x2, 0x100
     watch = check("inotify_init1", libc.inotify_init1(os.O_NONBLOCK | os.O_CLOEXEC))
     try:
         check("inotify_add_watch", libc.inotify_add_watch(
             watch, os.fsencode(here.m), in_modify | in_create))
-        (here.m2 / "theirs").write_text("x")  # not told
+        (here.m2 / "theirs").write_text("x")
         (here.m / "mine").write_text("x")
         told = b""
 
@@ -169,7 +169,7 @@ def test_only_what_is_done_on_this_mount_is_told(here):
             nonlocal told
             if select.select([watch], [], [], 0)[0]:
                 told += os.read(watch, 4096)
-            return told.count(b"mine") == 2
+            return told.count(b"mine") >= 2 and b"theirs" in told
 
         wait_until(both_told)
         masks, at = [], 0
@@ -177,7 +177,8 @@ def test_only_what_is_done_on_this_mount_is_told(here):
             _, mask, _, length = struct.unpack_from("iIII", told, at)
             masks.append((mask, told[at + 16 : at + 16 + length].rstrip(b"\0")))
             at += 16 + length
-        assert masks == [(in_create, b"mine"), (in_modify, b"mine")]
+        assert [mask for mask, name in masks if name == b"mine"] == [in_create, in_modify]
+        assert [mask for mask, name in masks if name == b"theirs"][0] == in_create
     finally:
         os.close(watch)
 
