@@ -11,7 +11,7 @@ import pytest
 
 from cluster import STAGE, environment, mounts_below
 from ports import free_port
-from tools import DIES_WITH_US, fails_with, run, wait_until
+from tools import DIES_WITH_US, fails_with, run
 
 MOUNT = STAGE / "sbin" / "mount.appendfs"
 
