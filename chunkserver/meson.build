@@ -7,7 +7,9 @@ chunkserver_core_sources = files(
   'core/replica.cc',
   'core/replication_chain.cc',
   'core/sequencer.cc',
-  'core/time_index.cc')
+  'core/stamp_index.cc',
+  'core/time_index.cc',
+  'core/time_selection.cc')
 
 # Replicas on disk: the journal, chunk files and sidecars.
 chunk_store_sources = files(
@@ -16,6 +18,7 @@ chunk_store_sources = files(
   'store/compressed/frame_cache.cc',
   'store/compressed/frame_reader.cc',
   'store/compressed/frame_table.cc',
+  'store/compressed/stamp_blocks.cc',
   'store/compressed/zstd_frames.cc',
   'store/core/change_validator.cc',
   'store/core/checkpointer.cc',

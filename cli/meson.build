@@ -55,6 +55,8 @@ cli_files_sources = files(
   'files/log_reader.cc',
   'files/log_search.cc',
   'files/match_follower.cc',
+  'files/line_sorter.cc',
+  'files/undelivered_hosts.cc',
   'files/merge_by_time.cc',
   'files/merge_input.cc',
   'files/name_verbs.cc',

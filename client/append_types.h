@@ -53,6 +53,7 @@ struct OutgoingBatch {
   Duration queued_at{};  // monotonic time when the batch's first record was queued
   bool closes = false;   // last batch of this chunk; later ones go to the next chunk
   std::string grant;     // capability token, copied from AppendTail::grant
+  std::string stamps{};  // encoded (common/stamps.h); may be empty
 };
 
 // When a program wrote the last record of a batch.
@@ -62,6 +63,7 @@ struct WriteTime {
   uint64_t wall_ns = 0;           // set by the spool
   Duration monotonic = kUnknown;  // unknown if an earlier process has spooled the batch
   uint32_t span_ms = 0;           // the first record is less than this much older; 0 if unknown
+  bool is_by_own_clock = false;   // the stamps were made before the cluster's time was known
 };
 
 // A batch as stored in a spool. Its boundaries and sequence number are final, however often and by
@@ -73,6 +75,7 @@ struct SpooledBatch {
   uint32_t crc32c = 0;
   uint32_t records = 0;
   WriteTime written{};
+  std::string stamps{};  // encoded (common/stamps.h)
 };
 
 // Maps a spool's batches to the client ids that they are sent under. A batch keeps the id under

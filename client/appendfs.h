@@ -99,6 +99,10 @@ struct FileStatus {
   uint64_t log_offset = 0;  // as in File
   // No byte before `log_offset` was appended after this time. 0 if the master does not report it.
   uint64_t log_time_ns = 0;
+  // The most seconds by which a record arrived after its write, among the file's first
+  // `delay_covers` bytes, and among those of its log before `log_offset`.
+  uint32_t delay_seconds = 0, log_delay_seconds = 0;
+  uint64_t delay_covers = 0;
 };
 
 struct AttributeChange {
@@ -142,19 +146,22 @@ struct FileSystemStatus {
   uint64_t files = 0;
 };
 
-// A run of records that were appended to a file within the same second.
+// A run of records that were written in the same millisecond, and arrived in the same second.
 struct AppendTime {
   FileOffset begin, end;
-  uint64_t second = 0;  // seconds since the Unix epoch, by the clock of the chunk's primary
-  // False for bytes that were stored without a time index. They were appended in `second` or
-  // earlier, and `second` is kUnknownSecond if their chunkservers cannot report even that.
+  uint64_t second = 0;  // of the arrival, since the Unix epoch, by the clock of the chunk's primary
+  // False for bytes whose times are lost. They arrived in `second` or earlier, and `second` is
+  // kUnknownSecond if their chunkservers cannot report even that.
   bool exact = true;
+  // When the records were written, in milliseconds since the Unix epoch. This is the start of
+  // `second` if that was not recorded, as by releases up to 0.6.0.
+  uint64_t written_ms = 0;
   static constexpr uint64_t kUnknownSecond = std::numeric_limits<uint64_t>::max();
 };
 
-// The place in a file at which a point in time falls. All bytes before `earliest` were appended
-// before that time, and all bytes from `latest` on at that time or later. The two differ only if
-// the bytes between them were stored without a time index.
+// The place in a file at which a point in time falls. All bytes before `earliest` were written
+// before that time, and the record at `latest` at that time or later. The two differ only if the
+// times of the bytes between them are lost. Records that arrived late may follow.
 struct OffsetBounds {
   FileOffset earliest, latest;
 };
@@ -277,14 +284,14 @@ class File {
   virtual absl::StatusOr<bool> HasReplicaAt(FileOffset /*offset*/) { return true; }
 
   // --- reading by time -----------------------------------------------------
-  // Finds the first record that was appended at `time_ns` (nanoseconds since the Unix epoch,
-  // rounded down to a second) or later. If there is none, the result is the size of the file.
+  // Finds the first record that was written at `time_ns` (nanoseconds since the Unix epoch,
+  // rounded down to a millisecond) or later. If there is none, the result is the size of the file.
   virtual absl::StatusOr<OffsetBounds> OffsetAtTime(uint64_t /*time_ns*/) {
     return MakeError(v1::NOT_SUPPORTED, "this file has no time index");
   }
-  // Returns when the bytes in [begin, end) were appended, in file order. The result starts at
+  // Returns when the bytes in [begin, end) were written, in file order. The result starts at
   // `begin` and may stop before `end`; call again for the rest. It is empty only if the range is
-  // empty or beyond the end of the file. Times never decrease within a file.
+  // empty or beyond the end of the file. Only the arrivals never decrease.
   virtual absl::StatusOr<std::vector<AppendTime>> AppendTimes(FileOffset /*begin*/,
                                                               FileOffset /*end*/) {
     return MakeError(v1::NOT_SUPPORTED, "this file has no time index");

@@ -51,6 +51,7 @@ client_append_sources = files(
   'append/append_stream.cc',
   'append/appender.cc',
   'append/appender_core.cc',
+  'append/stamper.cc',
   'append/spool_waiters.cc')
 
 # The read path: replica choice, hedged reads, read-ahead and the block cache.

@@ -22,6 +22,7 @@ common_base_sources = files(
   'lock_table.cc',
   'interruption.cc',
   'protocol.cc',
+  'stamps.cc',
   'status.cc',
   'utf8.cc',
   'wait.cc')

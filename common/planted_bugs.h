@@ -93,6 +93,7 @@
   X(kUnsavedEntry, 0, "write to a pending path before its entry is saved") \
   X(kContinueInherited, 0, "append to a pending entry of an earlier mount") \
   X(kTrustLostMove, 0, "trust the outcome of a move that the spool has lost") \
+  X(kCatchUpWithoutStamps, 0, "leave out the stamps of the bytes that a replica catches up on") \
   X(kIgnoreRollback, 0, "serve from an old copy of the metadata")
 
 // Bugs in code that the simulator replaces with fakes, or that its busy clients hide. Unit tests

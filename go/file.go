@@ -191,9 +191,9 @@ func (f *File) size(ctx context.Context) (int64, error) {
 	return int64(size), err
 }
 
-// OffsetAtTime returns the offset of the first record that was appended at t or later, or the size
-// of the file if there is none. The resolution is one second. Among bytes that were stored without
-// a time index, the result may be too early.
+// OffsetAtTime returns the offset of the first record that was written at t or later, or the size
+// of the file if there is none. Older records that arrived late may follow it. The resolution is one
+// millisecond. Among bytes whose times are lost, the result may be too early.
 func (f *File) OffsetAtTime(t time.Time) (int64, error) {
 	// UnixNano is undefined for times such as the zero Time.
 	nanos := int64(math.MaxInt64)

@@ -107,6 +107,7 @@ master_auth_sources = files(
   'auth/grant_key_rotator.cc',
   'auth/guests.cc',
   'auth/host_retirer.cc',
+  'auth/refused_hosts.cc',
   'auth/identities.cc',
   'auth/identity_binder.cc',
   'auth/identity_index.cc',
@@ -205,6 +206,7 @@ master_calls_sources = files(
   'calls/read_as.cc',
   'calls/master_calls.cc',
   'calls/master_reads.cc',
+  'calls/undelivered_hosts.cc',
   'calls/path_claims.cc',
   'calls/peer_registry.cc')
 

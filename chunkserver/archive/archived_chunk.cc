@@ -74,8 +74,7 @@ absl::StatusOr<v1::TimeIndexResponse> ArchivedChunk::ReadTimes(
   TimeIndex times;
   for (ObjectReader& object : objects_) {
     APPENDFS_ASSIGN_OR_RETURN(const TimeIndex part, object.ReadTimes());
-    for (const TimeIndex::Span& span : part.spans())
-      times.Extend(OffsetOf(object) + span.end, span.second, span.exact);
+    times.Append(part);
   }
   return ChunkReader::FindTimes(times, length(), request);
 }

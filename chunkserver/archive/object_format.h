@@ -5,6 +5,11 @@
 //
 //   time frame:  u32 0x184D2A51 | u32 length of the rest | u32 crc32c of the index | time index
 //
+// If the bytes have stamps, the seek table's entry for the time frame covers one more frame:
+//
+//   u32 0x184D2A52 | u32 length of the rest | u32 crc32c of the next string |
+//   string: the protobuf message StoredStamps | the file of stamps
+//
 // Offsets in the time index count from the object's first byte. The word table has the checksum of
 // each data frame, and combined these must give the checksum in the master's metadata.
 #pragma once
@@ -32,6 +37,7 @@ absl::StatusOr<EncodedObject> EncodeObject(uint64_t begin, uint64_t end, const T
                                            ReadChunkBytes read);
 
 // Returns CHECKSUM_MISMATCH unless `frame` is the intact time frame of an object of that length.
+// Damaged stamps are only lost.
 absl::StatusOr<TimeIndex> DecodeTimeFrame(std::string_view frame, uint64_t length);
 
 inline constexpr uint64_t kSkippableHeaderBytes = 8;

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "common/buffer.h"
@@ -31,9 +32,10 @@ struct ClientBatch {
   FileOffset expected_offset;
   Buffer payload;
   uint32_t crc32c = 0;
-  bool intact = true;   // the payload matches its checksum (verified outside the locks)
-  StreamId stream;      // the stream that receives the response
-  bool closes = false;  // the chunk accepts no batch after this one
+  bool intact = true;    // the payload matches its checksum (verified outside the locks)
+  StreamId stream;       // the stream that receives the response
+  bool closes = false;   // the chunk accepts no batch after this one
+  std::string stamps{};  // as the client has sent them (common/stamps.h)
 };
 
 // The response to one batch.
@@ -64,6 +66,7 @@ struct Ready {
   bool intact = true;
   ServerId forward_to;     // if set, the receiver forwards the batch to this member
   ServerId forwarded_for;  // set in a forwarded batch: the primary, which receives the votes
+  std::string stamps{};    // empty, or valid for the whole payload
 };
 
 struct Commit {

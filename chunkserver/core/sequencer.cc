@@ -8,6 +8,7 @@
 #include "chunkserver/core/time_index.h"
 #include "common/invariants.h"
 #include "common/planted.h"
+#include "common/stamps.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -24,6 +25,7 @@ Sequencer::Sequencer(Setup setup, const Options& options, Output& output)
       dedup_table_(std::move(setup.dedup_table)),
       new_clients_(dedup_table_.ClientsSince(setup.base_offset)),
       time_spans_(setup.time_spans),
+      stamps_(setup.stamps),
       accepted_(setup.length),
       committed_(setup.length),
       accepted_mtime_ns_(setup.mtime_ns),
@@ -60,7 +62,8 @@ void Sequencer::Append(const ClientBatch& batch, uint64_t wall_ns, Duration now)
   }
   if (absl::Status status = Accept(batch); !status.ok()) return Refuse(batch, std::move(status));
   Order(batch, wall_ns, now);
-  if (batch.closes || time_spans_ >= options_.max_time_spans) Close();
+  if (batch.closes || time_spans_ >= options_.max_time_spans || stamps_ >= options_.max_stamps)
+    Close();
   UpdateLag(now);
 }
 
@@ -177,8 +180,13 @@ void Sequencer::Order(const ClientBatch& batch, uint64_t wall_ns, Duration now) 
   }
   accepted_mtime_ns_ = std::max(accepted_mtime_ns_, wall_ns);
   const auto length = static_cast<uint32_t>(batch.payload.size());
-  const Ready ready{handle_,      epoch_,       accepted_,      batch.payload,
-                    batch.crc32c, batch.client, batch.sequence, accepted_mtime_ns_};
+  Ready ready{handle_,      epoch_,       accepted_,      batch.payload,
+              batch.crc32c, batch.client, batch.sequence, accepted_mtime_ns_};
+  const uint64_t latest_ms = accepted_mtime_ns_ / 1'000'000 + kMaxStampLeadSeconds * 1000;
+  ready.stamps = ChangeStamps(batch.stamps, length, [&](uint64_t ms) {
+    ++stamps_;
+    return std::clamp(ms, kLostStamp + 1, latest_ms);
+  });
   if (!dedup_table_.Last(batch.client)) ++new_clients_;
   dedup_table_.Add(batch.client, {batch.sequence, ToFileOffset(accepted_), length, batch.crc32c});
   pending_.push_back(

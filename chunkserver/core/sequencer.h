@@ -89,6 +89,8 @@ class Sequencer {
     // of an open chunk, and a log with one short line per second would otherwise build up
     // megabytes.
     size_t max_time_spans = 16'384;
+    // Likewise for stamps, of which a client could send one for each byte.
+    size_t max_stamps = 2 << 20;
   };
 
   struct Setup {
@@ -103,6 +105,7 @@ class Sequencer {
     DedupTable dedup_table;
     size_t time_spans = 0;                // spans in the chunk's time index
     ChainPolicy* chain_policy = nullptr;  // null disables pipelining; must outlive the sequencer
+    size_t stamps = 0;                    // in the chunk's time index
   };
 
   Sequencer(Setup setup, const Options& options, Output& output);
@@ -204,7 +207,8 @@ class Sequencer {
   DedupTable dedup_table_;  // includes accepted batches that are not yet committed
   size_t new_clients_;      // clients that this chunk added to the dedup table
   size_t time_spans_;       // seconds in which the chunk has had an append
-  uint64_t accepted_;       // bytes ordered so far
+  size_t stamps_;
+  uint64_t accepted_;  // bytes ordered so far
   uint64_t committed_;
   uint64_t accepted_mtime_ns_;
   uint64_t committed_mtime_ns_;          // time of the last committed append, or 0

@@ -40,8 +40,14 @@ bool DecodeSpans(std::string_view bytes, absl::FunctionRef<bool(const TimeIndex:
 
 }  // namespace
 
-void TimeIndex::Extend(uint64_t end, uint64_t second, bool exact) {
+void TimeIndex::Extend(uint64_t end, uint64_t second, bool exact, uint64_t written_ms) {
   if (end <= last_.end) return;
+  if (written_ms != kNoStamp) {
+    stamps_.Add(last_.end, end, written_ms);
+    const uint64_t delay =
+        written_ms == kLostStamp ? kUnknownDelay : second - std::min(second, written_ms / 1000);
+    delay_seconds_ = std::clamp<uint64_t>(delay, delay_seconds_, kUnknownDelay);
+  }
   if (second == kUnknownSecond)
     exact = false;
   else
@@ -62,6 +68,21 @@ void TimeIndex::Extend(uint64_t end, uint64_t second, bool exact) {
   ++count_;
 }
 
+void TimeIndex::AddBatch(uint64_t begin, uint64_t end, uint64_t second, std::string_view stamps) {
+  Extend(begin, second, /*exact=*/true);
+  ForEachStamp(stamps, [&](uint64_t bytes, uint64_t ms) {
+    Extend(std::min(length() + bytes, end), second, /*exact=*/true, ms);
+  });
+  Extend(end, second, /*exact=*/true);
+}
+
+void TimeIndex::Append(const TimeIndex& other) {
+  const uint64_t offset = length();
+  for (const Span& span : other.spans()) Extend(offset + span.end, span.second, span.exact);
+  stamps_.Append(other.stamps_, offset);
+  delay_seconds_ = std::max(delay_seconds_, other.delay_seconds_);
+}
+
 void TimeIndex::ExtendInexact(uint64_t end, uint64_t mtime_ns) {
   if (last_.second == kUnknownSecond) TruncateTo(last_.begin);  // `mtime_ns` may now bound it
   Extend(end, mtime_ns == 0 ? kUnknownSecond : SecondOf(mtime_ns), /*exact=*/false);
@@ -71,6 +92,9 @@ void TimeIndex::TruncateTo(uint64_t length) {
   if (length >= last_.end) return;
   TimeIndex kept;
   for (const Span& span : spans()) kept.Extend(std::min(span.end, length), span.second, span.exact);
+  kept.stamps_ = std::move(stamps_);
+  kept.stamps_.TruncateTo(length);
+  kept.delay_seconds_ = delay_seconds_;
   *this = std::move(kept);
 }
 
@@ -85,6 +109,18 @@ std::vector<TimeIndex::Span> TimeIndex::Find(uint64_t offset, uint64_t since_sec
   if (offset < last_.begin && since_second <= encoded_second_) DecodeSpans(encoded_, visit);
   visit(last_);
   return found;
+}
+
+v1::StoredStamps TimeIndex::EncodeStamps() const {
+  v1::StoredStamps stored = stamps_.Encode();
+  stored.set_delay_seconds(delay_seconds_);
+  return stored;
+}
+
+void TimeIndex::SetStamps(const v1::StoredStamps& stored) {
+  std::optional<StampIndex> stamps = StampIndex::Decode(stored);
+  if (stamps && stamps->length() <= length()) stamps_ = *std::move(stamps);
+  delay_seconds_ = stored.delay_seconds();
 }
 
 std::string TimeIndex::Encode() const {
@@ -108,6 +144,22 @@ bool TimeIndex::HasMoreSpans(std::string_view bytes, size_t count) {
   size_t seen = 0;
   DecodeSpans(bytes, [&](const Span&) { return ++seen <= count; });
   return seen > count;
+}
+
+const TimeIndex::Span& TimeCursor::ArrivalAt(uint64_t offset) {
+  constexpr size_t kSpansPerPage = 8192;
+  if (arrivals_.empty() || offset < arrivals_.front().begin || offset >= arrivals_.back().end)
+    arrivals_ = index_.Find(offset, 0, kSpansPerPage);
+  return *std::ranges::upper_bound(arrivals_, offset, {}, &TimeIndex::Span::end);
+}
+
+TimeIndex::Span TimeCursor::At(uint64_t offset) {
+  if (stamps_.empty() || offset < stamps_.front().begin || offset >= stamps_.back().end)
+    stamps_ = index_.stamps().StampsAt(offset);
+  const auto& stamp = *std::ranges::upper_bound(stamps_, offset, {}, &StampIndex::Stamp::end);
+  const TimeIndex::Span& arrival = ArrivalAt(offset);
+  return {std::max(arrival.begin, stamp.begin), std::min(arrival.end, stamp.end), arrival.second,
+          arrival.exact, stamp.ms};
 }
 
 }  // namespace appendfs

@@ -156,10 +156,11 @@ absl::Status Chunk::Promise(Epoch epoch) {
 }
 
 void Chunk::Store(const Ready& batch) {
-  host_.deferred().Store(host_.store(),
-                         AppendBatch{batch.handle, batch.epoch, batch.offset, batch.payload,
-                                     batch.crc32c, batch.client, batch.sequence, batch.mtime_ns},
-                         0);
+  host_.deferred().Store(
+      host_.store(),
+      AppendBatch{batch.handle, batch.epoch, batch.offset, batch.payload, batch.crc32c,
+                  batch.client, batch.sequence, batch.mtime_ns, batch.stamps},
+      0);
 }
 
 void Chunk::PublishCommitted(uint64_t length) {

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "chunkserver/core/time_selection.h"
 #include "common/str_cat.h"
 
 namespace appendfs {
@@ -90,29 +91,53 @@ absl::StatusOr<ReadResult> ChunkReader::Fetch(const v1::FetchRequest& request) {
   return store_.Fetch(handle, request.offset(), request.length());
 }
 
-absl::StatusOr<v1::TimeIndexResponse> ChunkReader::ReadTimes(const v1::TimeIndexRequest& request) {
-  const ChunkHandle handle(request.handle());
-  APPENDFS_ASSIGN_OR_RETURN(const TimeIndex index, store_.ReadTimeIndex(handle));
+absl::StatusOr<ChunkReader::CommittedTimes> ChunkReader::ReadCommittedTimes(ChunkHandle handle,
+                                                                            Epoch epoch,
+                                                                            uint64_t known_length) {
+  APPENDFS_ASSIGN_OR_RETURN(TimeIndex index, store_.ReadTimeIndex(handle));
   // The state is read last. If it still has the caller's epoch, no later recovery had replaced any
   // bytes when the index was read, and the caller's length can be trusted as in ReadCommitted.
   APPENDFS_ASSIGN_OR_RETURN(const ReplicaState state, store_.State(handle));
-  const uint64_t known = state.epoch == Epoch(request.epoch()) ? request.known_length() : 0;
+  const uint64_t known = state.epoch == epoch ? known_length : 0;
   const uint64_t length = std::min(index.length(), std::max(state.committed_length, known));
-  return FindTimes(index, length, request);
+  return CommittedTimes{std::move(index), length};
+}
+
+absl::StatusOr<v1::TimeIndexResponse> ChunkReader::ReadTimes(const v1::TimeIndexRequest& request) {
+  APPENDFS_ASSIGN_OR_RETURN(const CommittedTimes times,
+                            ReadCommittedTimes(ChunkHandle(request.handle()),
+                                               Epoch(request.epoch()), request.known_length()));
+  return FindTimes(times.index, times.length, request);
 }
 
 v1::TimeIndexResponse ChunkReader::FindTimes(const TimeIndex& index, uint64_t length,
                                              const v1::TimeIndexRequest& request) {
   v1::TimeIndexResponse response;
   response.set_committed_length(length);
-  for (const TimeIndex::Span& span : index.Find(request.offset(), request.since_second(),
-                                                std::clamp(request.limit(), 1u, kMaxTimeSpans))) {
-    if (std::max(span.begin, request.offset()) >= length) break;
+  const bool with_stamps = request.stamps_end() != 0;
+  if (with_stamps) length = std::min(length, request.stamps_end());
+  if (request.has_query()) {
+    *response.mutable_selection() = SelectByTime(index, request.offset(), length, request.query());
+    return response;
+  }
+  const auto add = [&](const TimeIndex::Span& span) {
     if (response.lengths().empty()) response.set_begin(span.begin);
     response.add_lengths(std::min(span.end, length) - span.begin);
     response.add_seconds(span.second);
     response.add_exact(span.exact);
+    if (with_stamps) response.add_written_ms(span.written_ms);
+    return span.end;
+  };
+  const uint32_t limit = std::clamp(request.limit(), 1u, kMaxTimeSpans);
+  if (with_stamps) {
+    TimeCursor cursor(index);
+    for (uint64_t at = request.offset();
+         at < length && std::cmp_less(response.lengths_size(), limit);)
+      at = add(cursor.At(at));
+    return response;
   }
+  for (const TimeIndex::Span& span : index.Find(request.offset(), request.since_second(), limit))
+    if (std::max(span.begin, request.offset()) < length) add(span);
   return response;
 }
 

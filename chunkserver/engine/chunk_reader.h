@@ -30,6 +30,13 @@ class ChunkReader {
   // Answers the request from the index of a chunk with `length` committed bytes.
   static v1::TimeIndexResponse FindTimes(const TimeIndex& index, uint64_t length,
                                          const v1::TimeIndexRequest& request);
+  struct CommittedTimes {
+    TimeIndex index;
+    uint64_t length = 0;  // the bytes of the index that are committed
+  };
+  // `epoch` and `known_length` are as in a ReadRequest.
+  absl::StatusOr<CommittedTimes> ReadCommittedTimes(ChunkHandle handle, Epoch epoch,
+                                                    uint64_t known_length);
   // Queries the lengths of several chunks. Calls `answer` when all are known, with one item per
   // query, in request order.
   void TailLengths(const v1::TailLengthsRequest& request,

@@ -87,6 +87,7 @@ absl::Status FillFenceResult(ChunkStore& store, const ReplicaState& state,
   item.set_mtime_ns(state.mtime_ns);
   item.set_sealed(state.sealed);
   item.set_crc32c(crc32c);
+  item.set_delay_seconds(state.delay_seconds);
   return absl::OkStatus();
 }
 

@@ -275,8 +275,11 @@ void Heartbeat::AddEnd(const ChunkEvent& event, v1::ServerEvent& message) const 
   *end.mutable_memory() = event.end->dedup_table;
   if (!event.end->holders.empty()) {
     const absl::StatusOr<uint32_t> crc = store_.PrefixCrc32c(event.handle, end.length());
-    if (!crc.ok()) return;  // without the final state, the master queries all replicas
+    const absl::StatusOr<ReplicaState> state = store_.State(event.handle);
+    // Without the final state, the master queries all replicas.
+    if (!crc.ok() || !state.ok()) return;
     end.set_crc32c(*crc);
+    end.set_delay_seconds(state->delay_seconds);
   }
   for (ServerId holder : event.end->holders) end.add_holders(holder.value());
   *message.mutable_end() = std::move(end);

@@ -200,6 +200,7 @@ void ReplicaCommands::OnOpened(const OpenCommand& command, std::vector<Chunk::Me
   setup.length = PLANTED(kResumePrimary) ? state->durable_length : command.length;
   setup.mtime_ns = command.mtime_ns;
   setup.time_spans = state->time_spans;
+  setup.stamps = state->stamps;
   if (!PLANTED(kForgetOnReopen)) setup.dedup_table = DedupTable(state->dedup_table);
   replicas_.idle_checks.Schedule(setup.handle, Duration::zero());
   chunk.BecomePrimary(std::move(setup), options_, std::move(members));

@@ -28,6 +28,7 @@ absl::StatusOr<TimeIndex> FetchTimeIndex(ChunkFetcher& fetcher, const std::strin
   request.set_epoch(epoch.value());
   request.set_known_length(length);
   request.set_limit(UINT32_MAX);
+  request.set_stamps_end(length);
   TimeIndex index;
   for (uint64_t at = 0; at < length; at = index.length()) {
     request.set_offset(at);
@@ -37,7 +38,8 @@ absl::StatusOr<TimeIndex> FetchTimeIndex(ChunkFetcher& fetcher, const std::strin
     for (int i = 0; i < page->lengths_size() && i < page->seconds_size() && i < page->exact_size();
          ++i) {
       end += page->lengths(i);
-      index.Extend(end, page->seconds(i), page->exact(i));
+      index.Extend(end, page->seconds(i), page->exact(i),
+                   i < page->written_ms_size() ? page->written_ms(i) : kNoStamp);
     }
     if (index.length() <= at)
       return MakeError(v1::NOT_READY, StrCat("chunk=", handle, ": the time index on ", address,
@@ -49,14 +51,22 @@ absl::StatusOr<TimeIndex> FetchTimeIndex(ChunkFetcher& fetcher, const std::strin
 
 // Returns true if the two indexes have different exact times for some byte.
 bool TimesConflict(const TimeIndex& one, const TimeIndex& other) {
-  const std::vector<TimeIndex::Span> ours = one.spans(), theirs = other.spans();
-  for (auto a = ours.begin(), b = theirs.begin(); a != ours.end() && b != theirs.end();) {
-    if (a->exact && b->exact && a->second != b->second) return true;
-    const uint64_t end = std::min(a->end, b->end);
-    if (a->end == end) ++a;
-    if (b->end == end) ++b;
+  TimeCursor ours(one), theirs(other);
+  for (uint64_t at = 0; at < std::min(one.length(), other.length());) {
+    const TimeIndex::Span a = ours.At(at), b = theirs.At(at);
+    if ((a.exact && b.exact && a.second != b.second) ||
+        (std::min(a.written_ms, b.written_ms) > kLostStamp && a.written_ms != b.written_ms))
+      return true;
+    at = std::min(a.end, b.end);
   }
   return false;
+}
+
+// Returns true for the index of a replica with an unreadable sidecar, which is one inexact span, or
+// with damaged stamps.
+bool LacksTimes(const TimeIndex& times) {
+  return (times.span_count() == 1 && !times.spans().front().exact) ||
+         times.delay_seconds() == kUnknownDelay;
 }
 
 }  // namespace
@@ -221,6 +231,7 @@ absl::Status ReplicaReconciler::AppendSpans(const ConformCommand& command, const
                                             uint64_t offset, const Buffer& bytes) {
   const uint64_t end = offset + bytes.size();
   std::vector<StoreChange> batches;
+  TimeCursor cursor(times);
   for (const TimeIndex::Span& span : times.Find(offset, 0, bytes.size())) {
     if (span.begin >= end) break;
     AppendBatch batch;
@@ -230,6 +241,14 @@ absl::Status ReplicaReconciler::AppendSpans(const ConformCommand& command, const
     batch.payload = bytes.Slice(batch.offset - offset, std::min(end, span.end) - batch.offset);
     batch.crc32c = Crc32c(batch.payload.view());
     if (span.exact) batch.sequence = AppendBatch::kExactCatchUp;
+    StampWriter stamps;
+    const uint64_t batch_end = batch.offset + batch.payload.size();
+    for (uint64_t at = batch.offset; at < std::min(batch_end, times.stamps().length());) {
+      const TimeIndex::Span stamped = cursor.At(at);
+      stamps.Add(std::min(stamped.end, batch_end) - at, stamped.written_ms);
+      at = stamped.end;
+    }
+    if (!PLANTED(kCatchUpWithoutStamps)) batch.stamps = std::move(stamps).Take();
     // The replica's mtime must not fall below the true time of these bytes, which may be anywhere
     // in their second.
     const bool is_earlier = span.second < TimeIndex::SecondOf(command.mtime_ns);
@@ -252,8 +271,7 @@ absl::StatusOr<TimeIndex> ReplicaReconciler::FetchTimes(const CopySource& source
     const size_t next = (first + i) % source.addresses.size();
     absl::StatusOr<TimeIndex> times = FetchTimeIndex(fetcher_, source.addresses[next],
                                                      source.handle, source.epoch, source.length);
-    // A source with an unreadable sidecar has one inexact span. Another may have the whole index.
-    if (times.ok() && times->span_count() == 1 && !times->spans().front().exact) {
+    if (times.ok() && LacksTimes(*times)) {  // another source may have the whole index
       if (!inexact) inexact.emplace(next, *std::move(times));
       continue;
     }
@@ -387,8 +405,7 @@ absl::StatusOr<uint32_t> ReplicaReconciler::Import(const ConformCommand& command
     size_t responsive = first;
     APPENDFS_ASSIGN_OR_RETURN(const TimeIndex part, FetchTimes(source, responsive));
     const uint64_t base = times.length();
-    for (const TimeIndex::Span& span : part.spans())
-      times.Extend(base + span.end, span.second, span.exact);
+    times.Append(part);
     times.ExtendInexact(base + source.length, /*mtime_ns=*/0);
     std::optional<RunningSha256> sha256;
     if (!source.sha256.empty()) sha256.emplace();

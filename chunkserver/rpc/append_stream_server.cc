@@ -139,6 +139,7 @@ absl::Status AppendStreamServer::OnMessage(const FrameParser::Frame& frame) {
     batch.stream = stream_;
     batch.waited_us = from.waited_us();
     batch.closes = from.closes();
+    batch.stamps = from.stamps();
   }
   if (at != payload.size())
     return MakeError(v1::INVALID, StrCat("client=", client_, ": payload longer than the batches"));

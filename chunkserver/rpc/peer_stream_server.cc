@@ -63,6 +63,7 @@ absl::Status PeerStreamServer::OnMessage(const FrameParser::Frame& frame) {
     to.client = ClientId(from.client_id());
     to.sequence = Sequence(from.sequence());
     to.mtime_ns = from.mtime_ns();
+    to.stamps = from.stamps();
     to.forward_to = ServerId(from.forward_to());
     to.forwarded_for = ServerId(from.forwarded_for());
     to.intact = Crc32c(to.payload.view()) == from.crc32c();

@@ -65,7 +65,8 @@ std::optional<ReplicateQueue::Frame> ReplicateQueue::Take() {
     to.set_mtime_ns(ready.mtime_ns);
     to.set_forward_to(ready.forward_to.value());
     to.set_forwarded_for(ready.forwarded_for.value());
-    bytes += ready.payload.size();
+    bytes += ready.payload.size() + ready.stamps.size();
+    to.set_stamps(std::move(ready.stamps));
     frame.payload.push_back(std::move(ready.payload));
   }
   return frame;

@@ -1,9 +1,12 @@
 #include "chunkserver/search/chunk_scan.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <utility>
+#include <vector>
 
+#include "chunkserver/core/time_selection.h"
 #include "common/util/crc32c.h"
 
 namespace appendfs {
@@ -12,32 +15,20 @@ namespace {
 constexpr uint64_t kFirstBytes = 256, kMinFirstLineBytes = 16;
 constexpr uint64_t kMaxScannedTextBytes = 1 << 20;
 
-// Returns the spans from the start of the chunk to the end of the request's range, if all are
-// exact.
-absl::StatusOr<std::vector<TimeIndex::Span>> ReadExactSpans(ChunkReader& reader,
-                                                            const v1::SearchRequest& range) {
-  v1::TimeIndexRequest request;
-  request.set_handle(range.handle());
-  request.set_known_length(range.known_length());
-  request.set_epoch(range.epoch());
-  request.set_limit(ChunkReader::kMaxTimeSpans);
-  std::vector<TimeIndex::Span> spans;
-  for (const uint64_t end = range.offset() + range.length(); request.offset() < end;) {
-    APPENDFS_ASSIGN_OR_RETURN(const v1::TimeIndexResponse page, reader.ReadTimes(request));
-    if (page.lengths().empty()) return MakeError(v1::NOT_READY, "the replica is behind");
-    uint64_t at = page.begin();
-    for (int i = 0; i < page.lengths_size() && at < end; at += page.lengths(i++)) {
-      if (!page.exact(i)) return MakeError(v1::NOT_SUPPORTED, "some bytes have no time index");
-      spans.push_back({at, std::min(at + page.lengths(i), end), page.seconds(i), true});
-    }
-    request.set_offset(at);
-  }
-  return spans;
+// Returns an index that reaches to the end of the request's range.
+absl::StatusOr<TimeIndex> ReadTimesOfRange(ChunkReader& reader, const v1::SearchRequest& range) {
+  APPENDFS_ASSIGN_OR_RETURN(ChunkReader::CommittedTimes times,
+                            reader.ReadCommittedTimes(ChunkHandle(range.handle()),
+                                                      Epoch(range.epoch()), range.known_length()));
+  if (times.length < range.length() || times.length - range.length() < range.offset())
+    return MakeError(v1::NOT_READY, "the replica is behind");
+  return std::move(times.index);
 }
 
-// Returns the index of the span that has the byte at `offset`.
-size_t SpanWith(const std::vector<TimeIndex::Span>& spans, uint64_t offset) {
-  return std::ranges::upper_bound(spans, offset, {}, &TimeIndex::Span::end) - spans.begin();
+bool HasTime(const TimeIndex::Span& span) { return span.exact && span.written_ms != kLostStamp; }
+
+absl::Status LostTimesError() {
+  return MakeError(v1::NOT_SUPPORTED, "the replica lacks some of the chunk's times");
 }
 
 // Returns the offset in the chunk of each matching line's last byte.
@@ -63,7 +54,6 @@ ChunkScan::ChunkScan(ChunkReader& reader, ChunkStore& store, const v1::ScanReque
   search_.set_length(item.length());
   search_.set_epoch(item.epoch());
   search_.set_known_length(item.epoch() != 0 ? item.length() : 0);
-  search_.clear_since_ns();
 }
 
 absl::StatusOr<Buffer> ChunkScan::Run(Search search, v1::ScanResponse::Item& answer) {
@@ -85,7 +75,7 @@ absl::StatusOr<Buffer> ChunkScan::Run(Search search, v1::ScanResponse::Item& ans
   }
   FindEdges(answer, payload.view());
   APPENDFS_RETURN_IF_ERROR(AddEdges(answer));
-  if (request_.with_times()) AddSpans(answer, payload.view());
+  if (request_.has_times()) APPENDFS_RETURN_IF_ERROR(AddSpans(answer, payload.view()));
   answer.set_payload_bytes(static_cast<uint32_t>(payload.size()));
   return payload;
 }
@@ -107,15 +97,15 @@ absl::StatusOr<Buffer> ChunkScan::Read(uint64_t offset, uint64_t length) const {
 
 absl::Status ChunkScan::ApplyTimeRange(v1::ScanResponse::Item& answer) {
   answer.set_end(item_.length());
-  if (!request_.with_times()) return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(spans_, ReadExactSpans(reader_, search_));
-  const auto offset_at = [this](uint64_t second) {
-    const auto span = std::ranges::lower_bound(spans_, second, {}, &TimeIndex::Span::second);
-    return span == spans_.end() ? item_.length() : span->begin;
-  };
-  answer.set_begin(offset_at(request_.since_second()));
-  if (request_.until_second() != 0)
-    answer.set_end(std::max(answer.begin(), offset_at(request_.until_second())));
+  if (!request_.has_times()) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(times_, ReadTimesOfRange(reader_, search_));
+  v1::TimeQuery query = request_.times();
+  query.set_delay_seconds(item_.delay_seconds());
+  const v1::TimeSelection& selection = *answer.mutable_selection() =
+      SelectByTime(times_, 0, item_.length(), query);
+  if (selection.lacks_times()) return LostTimesError();
+  answer.set_begin(selection.begins_size() == 1 ? selection.begins(0) : 0);
+  answer.set_end(selection.begins_size() == 1 ? selection.ends(0) : 0);
   return absl::OkStatus();
 }
 
@@ -164,38 +154,49 @@ absl::Status ChunkScan::AddEdges(v1::ScanResponse::Item& answer) const {
   return absl::OkStatus();
 }
 
-void ChunkScan::AddSpans(v1::ScanResponse::Item& answer, std::string_view payload) const {
+absl::Status ChunkScan::AddSpans(v1::ScanResponse::Item& answer, std::string_view payload) const {
   const v1::SearchResponse& found = answer.found();
-  std::vector<bool> is_wanted(spans_.size());
-  is_wanted.front() = is_wanted.back() = true;
-  if (found.searched() > 0) {
-    const size_t first = SpanWith(spans_, BeginOfFound(answer) + std::max(found.head(), 1u) - 1);
-    const size_t last = SpanWith(spans_, BeginOfFound(answer) + found.searched() - 1);
-    for (size_t i = first; i <= last; ++i)
-      if (request_.as_text() || i == first || i == last) is_wanted[i] = true;
-    for (const uint64_t offset : LastBytesOfMatches(answer.begin(), found, payload))
-      is_wanted[SpanWith(spans_, offset)] = true;
+  TimeCursor cursor(times_);
+  uint64_t end = 0;  // of the last added span
+  bool has_times = true;
+  const auto add = [&](TimeIndex::Span span) {
+    has_times &= HasTime(span);
+    answer.add_span_begins(span.begin);
+    answer.add_span_lengths(std::min(span.end, item_.length()) - span.begin);
+    answer.add_span_seconds(span.second);
+    answer.add_span_written_ms(span.written_ms);
+    end = span.end;
+  };
+  const auto add_at = [&](uint64_t offset) {
+    if (offset >= end) add(cursor.At(offset));
+  };
+  const uint64_t begin = BeginOfFound(answer), searched_end = begin + found.searched();
+  if (request_.as_text()) {
+    for (uint64_t at = begin; at < searched_end; at = end) add_at(at);
+  } else if (found.searched() > 0 && search_.places()) {
+    if (found.head() > 0) add_at(begin + found.head() - 1);
+    for (const uint64_t offset : LastBytesOfMatches(begin, found, payload)) add_at(offset);
+    if (found.tail() > 0) add_at(searched_end - 1);
   }
-  for (size_t i = 0; i < spans_.size(); ++i) {
-    if (!is_wanted[i]) continue;
-    answer.add_span_begins(spans_[i].begin);
-    answer.add_span_lengths(spans_[i].end - spans_[i].begin);
-    answer.add_span_seconds(spans_[i].second);
-  }
+  if (end < item_.length()) add(cursor.At(item_.length() - 1));
+  return has_times ? absl::OkStatus() : LostTimesError();
 }
 
 void CountBySecond(ChunkReader& reader, const v1::SearchRequest& request, FoundLines& found) {
   v1::SearchResponse& header = found.header;
   if (!request.counts_seconds() || request.only_count() || header.lines().empty()) return;
-  const absl::StatusOr<std::vector<TimeIndex::Span>> spans = ReadExactSpans(reader, request);
-  if (!spans.ok()) return;
+  const absl::StatusOr<TimeIndex> times = ReadTimesOfRange(reader, request);
+  if (!times.ok()) return;
+  TimeCursor cursor(*times);
+  std::map<uint64_t, uint64_t> counts;
   for (const uint64_t offset : LastBytesOfMatches(request.offset(), header, found.payload.view())) {
-    const uint64_t second = (*spans)[SpanWith(*spans, offset)].second;
-    if (header.seconds().empty() || *header.seconds().rbegin() != second) {
-      header.add_seconds(second);
-      header.add_counts(0);
-    }
-    ++*header.mutable_counts()->rbegin();
+    const TimeIndex::Span span = cursor.At(offset);
+    if (!HasTime(span)) return;
+    ++counts[span.written_ms == kNoStamp ? span.second : span.written_ms / 1000];
+  }
+  for (const auto& [second, count] : counts) {
+    header.add_seconds(second);
+    header.add_counts(count);
   }
   header.clear_lines();
   header.clear_numbers();

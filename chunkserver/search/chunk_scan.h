@@ -4,7 +4,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "absl/functional/function_ref.h"
 #include "chunkserver/core/time_index.h"
@@ -35,14 +34,14 @@ class ChunkScan {
   // Sets `first_line_` and `ends_line_` from the search, or else from the word table.
   void FindEdges(const v1::ScanResponse::Item& answer, std::string_view payload);
   absl::Status AddEdges(v1::ScanResponse::Item& answer) const;
-  void AddSpans(v1::ScanResponse::Item& answer, std::string_view payload) const;
+  absl::Status AddSpans(v1::ScanResponse::Item& answer, std::string_view payload) const;
 
   ChunkReader& reader_;
   ChunkStore& store_;
   const v1::ScanRequest& request_;
   const v1::ScanRequest::Item& item_;
   v1::SearchRequest search_;
-  std::vector<TimeIndex::Span> spans_;  // cover exactly the item's length, if times are wanted
+  TimeIndex times_;  // covers the item's length, if times are wanted
   std::optional<std::string> first_line_;
   std::optional<bool> ends_line_;
 };

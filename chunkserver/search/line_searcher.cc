@@ -135,18 +135,6 @@ absl::StatusOr<FoundLines> LineSearcher::SearchNow(const v1::SearchRequest& requ
                                                    ShouldYield should_yield) {
   APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<const LineFinder> finder, FinderFor(request));
   const ChunkHandle handle(request.handle());
-  if (request.since_ns() > 0) {
-    APPENDFS_ASSIGN_OR_RETURN(const ReplicaState state, store_.State(handle));
-    // `mtime_ns` is 0 for some merged chunks, because their modification time is unknown.
-    if (!state.damaged && state.mtime_ns > 0 && state.mtime_ns < request.since_ns() &&
-        state.committed_length >= request.offset() + request.length()) {
-      FoundLines skipped;
-      skipped.header.set_too_old(true);
-      skipped.header.set_searched(request.length());
-      skipped.header.set_committed_length(state.committed_length);
-      return skipped;
-    }
-  }
   const auto read = [&](uint64_t offset, uint32_t length) {
     v1::ReadRequest bytes;
     bytes.set_handle(request.handle());

@@ -43,6 +43,8 @@ struct ReplicaState {
   uint64_t stored_bytes = 0;    // bytes on disk if the replica is compressed, otherwise 0
   v1::DedupMemory dedup_table;  // dedup table for exactly the durable bytes
   size_t time_spans = 0;        // spans in the time index, unless the replica is sealed
+  size_t stamps = 0;            // likewise
+  uint32_t delay_seconds = 0;   // as in TimeIndex
 };
 
 // The changes that a store makes durable. Each is one journal record, so it is atomic across a
@@ -66,6 +68,7 @@ struct AppendBatch {
   ClientId client;
   Sequence sequence;
   uint64_t mtime_ns = 0;
+  std::string stamps{};  // encoded (common/stamps.h); may be empty
 
   // The `sequence` of catch-up data that was all appended in the second of `mtime_ns`. For other
   // catch-up data, `mtime_ns` is only the time of the chunk's last append.

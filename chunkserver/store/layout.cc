@@ -49,6 +49,10 @@ std::string SidecarPath(const std::string& dir, ChunkHandle handle) {
   return ChunkPath(dir, handle, SidecarName(handle));
 }
 
+std::string StampsPath(const std::string& dir, ChunkHandle handle) {
+  return ChunkPath(dir, handle, ChunkName(handle, ".times"));
+}
+
 std::string SegmentName(uint32_t number) { return absl::StrFormat("%04u.seg", number); }
 
 std::optional<ChunkFileName> ParseChunkFileName(std::string_view name) {
@@ -60,6 +64,7 @@ std::optional<ChunkFileName> ParseChunkFileName(std::string_view name) {
   if (suffix == ".data") return ChunkFileName{ChunkHandle(handle), ChunkFileName::Kind::kData};
   if (suffix == ".zst") return ChunkFileName{ChunkHandle(handle), ChunkFileName::Kind::kCompressed};
   if (suffix == ".meta") return ChunkFileName{ChunkHandle(handle), ChunkFileName::Kind::kSidecar};
+  if (suffix == ".times") return ChunkFileName{ChunkHandle(handle), ChunkFileName::Kind::kStamps};
   if (suffix.ends_with(".tmp") || suffix.ends_with(".import"))
     return ChunkFileName{ChunkHandle(handle), ChunkFileName::Kind::kUnfinished};
   return std::nullopt;

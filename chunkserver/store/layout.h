@@ -28,6 +28,7 @@ namespace appendfs::layout {
 //       00000000000002a7.data      the chunk's bytes, raw, or
 //       00000000000002a7.zst       compressed: "zstd -d" gives the same bytes
 //       00000000000002a7.meta      its sidecar
+//       00000000000002a7.times     its older stamps, if it has more than 4,096
 //       ….tmp, ….import            unfinished; removed at start
 //
 // identity (one line each, in this order; each crc32c covers all bytes before it)
@@ -61,7 +62,7 @@ namespace appendfs::layout {
 //
 //   record   0 u8  type (1 create, 2 append, 3 fence, 4 conform, 5 delete, 6 damaged,
 //                                   7 append in place)
-//            1 u8  flags (bit 0: seal)
+//            1 u8  flags (bit 0: seal; bit 1: stamps)
 //            2 u16 0
 //            4 u32 bytes that follow the handle
 //            8 u64 handle
@@ -70,7 +71,8 @@ namespace appendfs::layout {
 //     1 create           inode, base offset, capacity, epoch, mtime: u64 each |
 //                        dedup memory
 //     2 append           u64 epoch | u64 offset | u32 length | u32 crc32c | u64 client |
-//                        u64 sequence | u64 mtime | u64 committed length
+//                        u64 sequence | u64 mtime | u64 committed length |
+//                        with the flag: stamps (common/stamps.h), a string
 //                        (client 0: catch-up data; with sequence 1, mtime is its exact second)
 //     3 fence            u64 epoch
 //     4 conform          epoch, length, mtime: u64 each | u32 crc32c of what remains of
@@ -102,6 +104,16 @@ namespace appendfs::layout {
 //   The dedup memory may have a field 100 with the time index (time_index.h). For each span:
 //
 //   varint bytes | varint 2 × (second − second of the previous span, or 0) + (1 if inexact)
+//
+//   Its field 101 is the protobuf message StoredStamps.
+//
+// File of stamps: the blocks that the sidecar lists, one after the other. It is synced before the
+// sidecar. If it is damaged or missing, the replica only lacks those stamps.
+//
+//   block   u32 bytes of all lengths | u32 bytes of all steps | zstd frame of the lengths |
+//           zstd frame of the steps
+//
+//   (a stamp's length and step are its two varints)
 //
 // Compressed chunk file: the seekable format of zstd, which any zstd reads. Only
 // sealed replicas have one. The sidecar's checksums cover the uncompressed data.
@@ -172,11 +184,12 @@ FileName SidecarName(ChunkHandle handle);
 std::string DataPath(const std::string& dir, ChunkHandle handle);
 std::string CompressedPath(const std::string& dir, ChunkHandle handle);
 std::string SidecarPath(const std::string& dir, ChunkHandle handle);
+std::string StampsPath(const std::string& dir, ChunkHandle handle);
 std::string SegmentName(uint32_t number);
 
 // The parsed name of a file in a fan-out directory.
 struct ChunkFileName {
-  enum class Kind { kData, kCompressed, kSidecar, kUnfinished };
+  enum class Kind { kData, kCompressed, kSidecar, kStamps, kUnfinished };
   ChunkHandle handle;
   Kind kind;
 };

@@ -18,7 +18,7 @@ constexpr uint8_t kSealed = 1;
 constexpr uint8_t kDamaged = 2;
 // The time index is stored as this extra field of the dedup table's protobuf message. Older
 // releases skip it, so the index needs no new sidecar format and does not prevent a downgrade.
-constexpr int kTimeIndexField = 100;
+constexpr int kTimeIndexField = 100, kStampsField = 101;
 
 absl::Status Bad(const std::string& path, std::string_view why) {
   return MakeError(v1::REPLICA_DAMAGED, StrCat(path, ": ", why));
@@ -28,6 +28,8 @@ std::string EncodeTables(const Sidecar& sidecar) {
   google::protobuf::UnknownFieldSet extra;
   const std::string index = sidecar.time_index.Encode();
   if (!index.empty()) extra.AddLengthDelimited(kTimeIndexField, index);
+  const std::string stamps = sidecar.time_index.EncodeStamps().SerializeAsString();
+  if (!stamps.empty()) extra.AddLengthDelimited(kStampsField, stamps);
   std::string field;
   (void)extra.SerializeToString(&field);
   return sidecar.dedup_table.SerializeAsString() + field;
@@ -38,19 +40,28 @@ std::string EncodeTables(const Sidecar& sidecar) {
 void TakeTimeIndex(Sidecar& sidecar, SidecarParts parts) {
   google::protobuf::UnknownFieldSet& extra =
       *v1::DedupMemory::GetReflection()->MutableUnknownFields(&sidecar.dedup_table);
+  std::string_view arrivals;
+  v1::StoredStamps stamps;
   for (int i = 0; i < extra.field_count(); ++i) {
     const google::protobuf::UnknownField& field = extra.field(i);
-    if (field.number() != kTimeIndexField ||
-        field.type() != google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED)
-      continue;
-    sidecar.keeps_time_index =
-        parts == SidecarParts::kResident && sidecar.sealed &&
-        TimeIndex::HasMoreSpans(field.length_delimited(), kMaxResidentTimeSpans);
-    if (sidecar.keeps_time_index) continue;
-    std::optional<TimeIndex> index = TimeIndex::Decode(field.length_delimited());
-    if (index && index->length() <= sidecar.length) sidecar.time_index = *std::move(index);
+    if (field.type() != google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED) continue;
+    if (field.number() == kTimeIndexField) arrivals = field.length_delimited();
+    if (field.number() == kStampsField && !stamps.ParseFromString(field.length_delimited()))
+      stamps.Clear();
+  }
+  sidecar.delay_seconds = stamps.delay_seconds();
+  sidecar.keeps_time_index =
+      parts == SidecarParts::kResident && sidecar.sealed &&
+      (TimeIndex::HasMoreSpans(arrivals, kMaxResidentTimeSpans) || !stamps.blocks().empty() ||
+       stamps.recent().size() > 4 * kMaxResidentTimeSpans);
+  std::optional<TimeIndex> index =
+      sidecar.keeps_time_index ? std::nullopt : TimeIndex::Decode(arrivals);
+  if (index && index->length() <= sidecar.length) {
+    sidecar.time_index = *std::move(index);
+    sidecar.time_index.SetStamps(stamps);
   }
   extra.DeleteByNumber(kTimeIndexField);
+  extra.DeleteByNumber(kStampsField);
 }
 
 }  // namespace

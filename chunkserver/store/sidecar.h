@@ -29,10 +29,12 @@ struct Sidecar {
   TimeIndex time_index;       // may cover less than `length`
   // Not stored. Tells the writer to take `time_index` from the sidecar file that it replaces.
   bool keeps_time_index = false;
+  uint32_t delay_seconds = 0;  // set by DecodeSidecar, even if it skips the time index
 };
 
-// A sealed replica keeps a time index of up to this many spans in memory. A longer one stays in the
-// sidecar file, because it would soon take more memory than the rest of a small replica.
+// A sealed replica keeps a time index of up to this many spans and stamps in memory. A longer one
+// stays in the sidecar file, because it would soon take more memory than the rest of a small
+// replica.
 inline constexpr size_t kMaxResidentTimeSpans = 16;
 
 enum class SidecarParts {

@@ -10,6 +10,7 @@
 #include "cli/support/format.h"
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
+#include "client/read/timed_line_reader.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
 #include "common/web/responses.h"
@@ -92,17 +93,17 @@ absl::StatusOr<ReadSource> OpenRotatedFile(Client& client, const std::string& pa
                                         "the search"));
 }
 
-// Returns the position of a line, and when it was appended if that is known.
+// Returns the position of a line, and when it was written if that is known.
 std::string DescribeLine(File& file, const FileExcerpt& excerpt, uint64_t offset,
                          const std::string& rotated_name) {
   const std::string position =
       StrCat("The marked line is at byte ", FormatCount(offset), rotated_name.empty() ? "" : " of ",
              PrintableName(rotated_name));
   if (excerpt.is_compressed) return position + " of the decompressed text.";
-  const auto times = file.AppendTimes(FileOffset(offset), FileOffset(offset + 1));
-  if (!times.ok() || times->empty() || !times->front().exact) return position + ".";
-  return StrCat(position, ", and was appended at ",
-                TimeWithZone(times->front().second * 1'000'000'000), ".");
+  const absl::StatusOr<AppendTime> time =
+      LineTimes(FindMtimeOfCopy(file).value_or(0)).At(file, offset, offset + 1);
+  if (!time.ok() || !time->exact) return position + ".";
+  return StrCat(position, ", and was written at ", TimeWithZone(time->written_ms * 1'000'000), ".");
 }
 
 Html LinesLink(const std::string& path, InodeId inode, uint64_t offset, Markup text) {

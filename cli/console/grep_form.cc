@@ -105,7 +105,7 @@ absl::StatusOr<GrepRequest> GrepForm::ToRequest(uint64_t now_ns) const {
                             ParseBound("Until", until, now_ns, RepeatedTime::kLast));
   if (search.until_ns != 0 && search.since_ns > search.until_ns)
     return MakeError(v1::INVALID, "Since is later than Until: swap them");
-  // Append times have a resolution of one second, so a search rounds its range outwards.
+  // The chart and its links have whole seconds, so the range is rounded outwards.
   constexpr uint64_t kSecond = 1'000'000'000;
   if (search.since_ns > kSecond) search.since_ns -= search.since_ns % kSecond;
   search.until_ns += (kSecond - search.until_ns % kSecond) % kSecond;

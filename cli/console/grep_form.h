@@ -11,7 +11,7 @@
 
 namespace appendfs::cli {
 
-// Orders the matches of a search: the second of the append, the inode and the offset.
+// Orders the matches of a search: the millisecond of the write, the inode and the offset.
 using MatchKey = std::array<uint64_t, 3>;
 
 struct GrepRequest;

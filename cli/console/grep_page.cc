@@ -49,7 +49,7 @@ Html RenderForm(const GrepForm& form) {
 Html RenderRange(const LineSearch& search) {
   Html html;
   if (search.since_ns == 0 && search.until_ns == 0) return html;
-  html << "<p class=\"about\" id=\"range\">Lines appended"_html;
+  html << "<p class=\"about\" id=\"range\">Lines written"_html;
   if (search.since_ns != 0) html << " since " << TimeWithZone(search.since_ns);
   if (search.until_ns != 0) html << " until " << TimeWithZone(search.until_ns);
   return html << ".</p>"_html;
@@ -88,7 +88,7 @@ Html RenderLimits(uint64_t now_ns) {
       " bytes of each. The chart and the counts include all matches; click a bar, a directory or a "
       "log to narrow the search. A log includes its rotated files. Regular expressions are those "
       "of <code>grep -E</code>. "
-      "Times say when a line was appended, whatever timestamp its text has; it is now "_html,
+      "Times say when a line was written, whatever timestamp its text has; it is now "_html,
       TimeWithZone(now_ns), ".</footer>"_html);
 }
 

@@ -6,6 +6,7 @@
 #include <memory>
 #include <utility>
 
+#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "cli/console/file_pages.h"
@@ -31,7 +32,7 @@ namespace {
 
 constexpr size_t kConcurrentSearchedFiles = 4;
 constexpr Duration kProgressInterval = std::chrono::milliseconds(200);
-constexpr uint64_t kNanosOfSecond = 1'000'000'000;
+constexpr uint64_t kNanosOfSecond = 1'000'000'000, kNanosOfMillisecond = 1'000'000;
 
 std::string EventLine(const Json& event) { return ToText(event) + "\n"; }
 
@@ -98,20 +99,22 @@ struct GrepStream::Match {
 };
 
 struct GrepStream::Findings {
-  // `fallback_second` places a line without a time.
-  void Add(const LogLine& in_log, uint64_t fallback_second, const GrepRequest& request,
+  // `fallback_ms` places a line without a time.
+  void Add(const LogLine& in_log, uint64_t fallback_ms, const GrepRequest& request,
            const LineMatcher& matcher) {
     const FoundLine& line = in_log.found;
     const std::optional<AppendTime>& time = in_log.time;
     const bool has_time = time && time->exact;
     const MatchKey key{
-        time ? std::min(time->second, has_time ? UINT64_MAX : fallback_second) : fallback_second,
+        time ? std::min(time->written_ms, has_time ? UINT64_MAX : fallback_ms) : fallback_ms,
         in_log.file.inode.value(), line.offset};
     ++count;
-    if (has_time) ++by_second[time->second];
+    if (has_time) ++by_second[time->written_ms / 1000];
     if (request.before && key >= *request.before) return;
-    Match& match = newest.emplace_back(Match{
-        key, has_time, request.search.since_ns == 0 ? line.number : 0, std::string(in_log.path)});
+    const auto place = std::ranges::upper_bound(newest, key, {}, &Match::key);
+    Match& match =
+        *newest.insert(place, Match{key, has_time, request.search.since_ns == 0 ? line.number : 0,
+                                    std::string(in_log.path)});
     if (line.bytes.size() <= kMaxSnippetBytes)
       match.line = line.bytes;
     else
@@ -137,9 +140,8 @@ class GrepStream::MatchCollector final : public LogListener {
         file_(log.files.begin()) {}
 
   absl::Status OnLine(const LogLine& line) override {
-    // Findings keeps its last matches, and keys are certain to increase only within a file.
-    for (; file_->status.inode != line.file.inode; ++file_) Report();
-    findings_.Add(line, file_->status.mtime_ns / kNanosOfSecond, stream_.request_, matcher_);
+    while (file_->status.inode != line.file.inode) ++file_;
+    findings_.Add(line, file_->status.mtime_ns / kNanosOfMillisecond, stream_.request_, matcher_);
     return absl::OkStatus();
   }
   void OnCounted(uint64_t second, uint64_t count) override {
@@ -150,8 +152,9 @@ class GrepStream::MatchCollector final : public LogListener {
     if (findings_.count != 0 && clock_.Monotonic() >= next_report_) Report();
     return absl::OkStatus();
   }
-  void OnWarning(const std::string& text) override {
-    if (is_final_) stream_.AddWarning(MakeError(v1::NOT_SUPPORTED, text), /*is_failure=*/false);
+  void OnWarning(const std::string& path, FileWarning warning) override {
+    absl::MutexLock lock(&stream_.mutex_);
+    if (is_final_) stream_.file_gaps_.files[warning].insert(path);
   }
   void OnFailure(const absl::Status& status) override {
     if (is_final_) stream_.AddWarning(status, /*is_failure=*/true);
@@ -248,21 +251,20 @@ absl::StatusOr<bool> GrepStream::ShowNewest(const FileSearch& search, SelectOpti
     Collect(std::move(selection.logs), *search.WithSince(since_ns), /*is_final=*/false, keep);
     APPENDFS_RETURN_IF_ERROR(cancellation_.status());
     absl::MutexLock lock(&mutex_);
-    const auto in_range = page_.lower_bound({since_ns / kNanosOfSecond, 0, 0});
+    const auto in_range = page_.lower_bound({since_ns / kNanosOfMillisecond, 0, 0});
     return static_cast<uint64_t>(std::distance(in_range, page_.end())) + (has_older_ ? 1 : 0);
   };
   uint64_t end_ns = SystemClock().WallNanos();
   if (request_.search.until_ns != 0) end_ns = std::min(end_ns, request_.search.until_ns);
-  if (request_.before && (*request_.before)[0] < end_ns / kNanosOfSecond)
-    end_ns = (*request_.before)[0] * kNanosOfSecond;
+  if (request_.before && (*request_.before)[0] < end_ns / kNanosOfMillisecond)
+    end_ns = (*request_.before)[0] * kNanosOfMillisecond;
   return SearchNewest(kPageLines + 1, request_.search.since_ns, end_ns, search_from);
 }
 
 void GrepStream::SearchLogs(Selection selection, FileSearch& search) {
-  for (const GapWarning& gaps : SummarizeGaps(selection.gaps))
-    AddWarning(MakeError(v1::INPUT_OUTPUT, gaps.text), /*is_failure=*/false, gaps.details);
   {
     absl::MutexLock lock(&mutex_);
+    ShowGaps(selection.gaps);
     files_ = 0;
     for (const SelectedLog& log : selection.logs) *files_ += log.files.size();
   }
@@ -272,6 +274,12 @@ void GrepStream::SearchLogs(Selection selection, FileSearch& search) {
           });
   absl::MutexLock lock(&mutex_);
   denied_.Flush();
+  ShowGaps(std::exchange(file_gaps_, {}));
+}
+
+void GrepStream::ShowGaps(const Gaps& gaps) {
+  for (const GapWarning& warning : SummarizeGaps(gaps))
+    ShowWarning(MakeError(v1::INPUT_OUTPUT, warning.text), warning.details);
 }
 
 void GrepStream::Collect(std::vector<SelectedLog> logs, FileSearch& search, bool is_final,
@@ -303,7 +311,7 @@ absl::Status GrepStream::Follow(MatchFollower& follower, const LineMatcher& matc
   }
   while (true) {
     std::map<std::string, Findings> found;
-    const uint64_t now = SystemClock().WallNanos() / kNanosOfSecond;
+    const uint64_t now = SystemClock().WallNanos() / kNanosOfMillisecond;
     const absl::Status polled = follower.Poll(std::chrono::seconds(1), [&](const LogLine& line) {
       found[std::string(line.log_path)].Add(line, now, request_, matcher);
       return absl::OkStatus();
@@ -333,7 +341,7 @@ void GrepStream::Add(const std::string& path, const Findings& findings,
 void GrepStream::AddToPage(const std::string& path, const Match& match,
                            const LineMatcher& matcher) {
   if (page_.contains(match.key)) return;
-  const auto [second, inode, offset] = match.key;
+  const auto [ms, inode, offset] = match.key;
   if (page_.size() == kPageLines) {
     has_older_ = true;
     if (match.key < page_.begin()->first) return;
@@ -342,7 +350,9 @@ void GrepStream::AddToPage(const std::string& path, const Match& match,
   Json event = {
       {"type", "match"},
       {"key", match.key},
-      {"time", match.has_time ? Json(FormatLocalTime("%Y-%m-%d %H:%M:%S", second)) : Json()},
+      {"time", match.has_time ? Json(StrCat(FormatLocalTime("%Y-%m-%d %H:%M:%S.", ms / 1000),
+                                            absl::StrFormat("%03d", ms % 1000)))
+                              : Json()},
       {"path", PrintableName(match.path)},
       {"path_link", StrCat("files?path=", QueryValue(match.path))},
       {"log", PrintableName(path)},
@@ -354,12 +364,11 @@ void GrepStream::AddToPage(const std::string& path, const Match& match,
   page_[match.key] = EventLine(event);
 }
 
-void GrepStream::AddWarning(const absl::Status& warning, bool is_failure,
-                            const std::vector<std::string>& details) {
+void GrepStream::AddWarning(const absl::Status& warning, bool is_failure) {
   absl::MutexLock lock(&mutex_);
   if (is_failure) ++failures_;
   if (is_failure && !is_following_) return denied_.Add(warning);
-  ShowWarning(warning, details);
+  ShowWarning(warning, {});
 }
 
 void GrepStream::ShowWarning(const absl::Status& warning, const std::vector<std::string>& details) {
@@ -426,8 +435,8 @@ std::string GrepStream::SummaryEvent() const {
                                                Counted(untimed_lines_, "line"), ".");
   if (request_.before) event["newest"] = "grep?" + first.ToQuery();
   if (has_older_) {
-    const auto [second, inode, offset] = page_.begin()->first;
-    first.before = StrCat(second, "-", inode, "-", offset);
+    const auto [ms, inode, offset] = page_.begin()->first;
+    first.before = StrCat(ms, "-", inode, "-", offset);
     first.is_live = false;
     event["older"] = "grep?" + first.ToQuery();
   }

@@ -75,8 +75,8 @@ class GrepStream final : public ResponseStream {
   void Add(const std::string& path, const Findings& findings, const LineMatcher& matcher);
   void AddToPage(const std::string& path, const Match& match, const LineMatcher& matcher)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
-  void AddWarning(const absl::Status& warning, bool is_failure,
-                  const std::vector<std::string>& details = {});
+  void AddWarning(const absl::Status& warning, bool is_failure);
+  void ShowGaps(const Gaps& gaps) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void ShowWarning(const absl::Status& warning, const std::vector<std::string>& details)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void SetOutage(const absl::Status& outage);
@@ -97,6 +97,7 @@ class GrepStream final : public ResponseStream {
   bool has_changed_ ABSL_GUARDED_BY(mutex_) = false;  // since the last summary
   MatchHistogram histogram_ ABSL_GUARDED_BY(mutex_);
   std::map<std::string, uint64_t> counts_ ABSL_GUARDED_BY(mutex_);  // by log
+  Gaps file_gaps_ ABSL_GUARDED_BY(mutex_);  // shown when all files are searched
   std::string unsent_warnings_ ABSL_GUARDED_BY(mutex_);
   uint64_t lines_ ABSL_GUARDED_BY(mutex_) = 0;
   uint64_t untimed_lines_ ABSL_GUARDED_BY(mutex_) = 0;

@@ -36,6 +36,8 @@ std::vector<MatchHistogram::Bar> MatchHistogram::Bars(uint64_t since, uint64_t u
   std::vector<Bar> bars;
   if (counts_.empty()) return bars;
   const uint64_t begin = std::min(since == 0 ? UINT64_MAX : since, counts_.begin()->first);
+  // A range without an end has lines that arrived in it, but were written earlier.
+  if (counts_.begin()->first + resolution_ <= since) since = begin;
   const uint64_t end = std::max(until, counts_.rbegin()->first + resolution_);
   const uint64_t width = BarSeconds(end - begin, resolution_);
   const auto offset = static_cast<uint64_t>(

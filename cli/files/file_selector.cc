@@ -9,7 +9,9 @@
 
 #include "cli/files/compressed_copies.h"
 #include "cli/files/follow_setup.h"
+#include "cli/files/newest_lines.h"
 #include "cli/files/omitted_files.h"
+#include "cli/files/undelivered_hosts.h"
 #include "cli/support/entries.h"
 #include "cli/support/format.h"
 #include "cli/support/globs.h"
@@ -20,6 +22,7 @@
 #include "client/follow/target_walk.h"
 #include "client/meta/path.h"
 #include "client/search/directory_plan.h"
+#include "common/clock.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -208,16 +211,17 @@ std::vector<SelectedLog> AsSingleFiles(std::vector<SelectedFile> files) {
 }
 
 // The time index of a file that may not be read is out of reach, so this rests on its attributes.
-// They follow the rules of FindTimedRange.
-bool IsDeniedOutsideRange(const SelectedFile& file, const SelectedLog& log,
-                          const TimeRange& times) {
+// They follow the rules of FindTimedRanges, but the delay of a growing chunk is unknown here.
+bool IsDeniedOutsideRange(const SelectedFile& file, const TimeRange& times) {
   constexpr uint64_t kSecond = 1'000'000'000;
   const FileStatus& status = file.status;
-  const bool is_before = file.IsUnchangedSince(times.since_ns) ||
-                         (file.mtime_known && status.log_offset == 0 &&
-                          status.mtime_ns / kSecond < times.since_ns / kSecond);
-  const bool is_after = times.until_ns != 0 && log.late.empty() && status.log_offset > 0 &&
-                        std::min(status.atime_ns, status.mtime_ns) >= times.until_ns + kSecond;
+  const bool is_before =
+      file.mtime_known &&
+      std::max(status.mtime_ns, status.log_offset == 0 ? 0 : status.ctime_ns) / kSecond <
+          times.since_ns / kSecond;
+  const bool is_after =
+      status.log_offset > 0 &&
+      !times.MayPrecedeEnd(std::min(status.atime_ns, status.mtime_ns), status.delay_seconds);
   // Root passes the check here, but not that of the master for a token with --read-as.
   return (is_before || is_after) &&
          ((status.mode & 0444) == 0 || !CheckUserAccess(status, NameCache::Use::kRead).ok());
@@ -237,17 +241,16 @@ Selection GroupIntoLogs(NameCache& names, std::vector<SelectedFile> files,
   const CompressedCopies copies(names.client(), files);
   Selection selection;
   for (SelectedLog& log : SelectHistories(names, files, {options.times, fail})) {
-    if (!options.times.is_set()) log.gaps.clear();
     for (LogGap& gap : log.gaps) {
       const std::optional<uint64_t> copied =
           options.decodes ? copies.CountCopied(gap, log, log.current, options.times.since_ns) : 0;
       gap.copied_bytes = copied.value_or(0);
-      if (copied) selection.gaps.push_back({log.path, gap});
+      if (copied) selection.gaps.logs.push_back({log.path, gap});
     }
     std::erase_if(log.files, [&](const SelectedFile& file) {
       return (file.status.inode != log.current.status.inode &&
               options.files.ExcludesRotated(file.path, log.path)) ||
-             IsDeniedOutsideRange(file, log, options.times);
+             IsDeniedOutsideRange(file, options.times);
     });
     if (!log.files.empty()) selection.logs.push_back(std::move(log));
   }
@@ -272,7 +275,37 @@ void AddFormerGaps(NameCache& names, const std::vector<std::string>& paths,
     for (const SelectedFile& file : log.files)
       if (!file.status.rotated) selected.insert(LogOf(file.status));
   for (const PathGap& one : *gaps)
-    if (!selected.contains(one.gap.log)) selection.gaps.push_back(one);
+    if (!selected.contains(one.gap.log)) selection.gaps.logs.push_back(one);
+}
+
+void AddUndeliveredHosts(Client& cluster, const std::vector<std::string>& paths,
+                         const SelectOptions& options, Selection& selection) {
+  if (!options.ReadsLogs() && !options.decodes) return;  // as cat(1), which is no search
+  absl::StatusOr<std::vector<FollowTarget>> targets =
+      ToFollowTargets(paths, options.files.recursive);
+  if (!targets.ok()) return;  // the selection has reported the malformed path
+  for (const SelectedLog& log : selection.logs)
+    if (const SelectedFile& file = log.files.back(); file.entry_path != file.path)
+      targets->push_back({file.entry_path});  // a symlink's target
+  const absl::StatusOr<Gaps> hosts = FindUndeliveredHosts(cluster, *targets, options.times);
+  hosts.ok() ? selection.gaps.Add(*hosts) : options.fail(hosts.status());
+}
+
+// Without a time range, a log begins with its oldest file, so what has expired is no gap. But a
+// reader of whole logs takes the lines that it finds for the newest ones. It therefore also gets
+// the gaps of the longest range that --last tries.
+void AddRecentGaps(Client& cluster, const std::vector<std::string>& paths, SelectOptions options,
+                   Selection& selection) {
+  if (!options.whole_logs || options.times.is_set()) return;
+  options.times.since_ns = SystemClock().WallNanos() - kLongestNewestWindowNs;
+  options.fail = options.warn = [](const absl::Status&) {};  // the selection has reported those
+  const absl::StatusOr<Selection> recent = SelectLogs(cluster, paths, options);
+  if (!recent.ok()) return;
+  std::set<std::pair<InodeId, uint64_t>> known;
+  for (const auto& [path, gap] : selection.gaps.logs) known.emplace(gap.log, gap.end);
+  for (const PathGap& one : recent->gaps.logs)
+    if (one.gap.cause != LogGap::Cause::kForgotten && !known.contains({one.gap.log, one.gap.end}))
+      selection.gaps.logs.push_back(one);
 }
 
 }  // namespace
@@ -329,6 +362,8 @@ absl::StatusOr<Selection> SelectLogs(Client& cluster, const std::vector<std::str
   if (options.times.is_set() && !selector.has_directory() && options.warn)
     if (const std::string hint = HintAtRenamedFiles(names, selection, options); !hint.empty())
       options.warn(MakeError(v1::INVALID, hint));
+  AddRecentGaps(cluster, paths, options, selection);
+  AddUndeliveredHosts(cluster, paths, options, selection);
   selection.has_several =
       matches.size() > 1 || selection.logs.size() > 1 || selector.has_directory();
   return selection;
@@ -364,6 +399,8 @@ Selection SelectLogsOf(Client& cluster, const std::vector<std::string>& paths,
         options.fail(WithPath(target.path, matches.status()));
   Selection selection = GroupIntoLogs(names, std::move(files), scopes, options);
   AddFormerGaps(names, paths, scopes, options, selection);
+  AddRecentGaps(cluster, paths, options, selection);
+  AddUndeliveredHosts(cluster, paths, options, selection);
   return selection;
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cli/files/gap_warnings.h"
 #include "cli/files/selected_log.h"
 #include "client/appendfs.h"
 #include "client/follow/path_pattern.h"
@@ -41,9 +42,9 @@ struct SelectOptions {
 };
 
 struct Selection {
-  std::vector<SelectedLog> logs;   // in the order of the arguments; each has files
-  bool has_several = false;        // the arguments have several matches, or name a directory
-  std::vector<PathGap> gaps = {};  // the caller reports them after its results
+  std::vector<SelectedLog> logs;  // in the order of the arguments; each has files
+  bool has_several = false;       // the arguments have several matches, or name a directory
+  Gaps gaps = {};                 // the caller reports them after its results
 };
 
 // Returns a client that has fetched the directories of `paths` in batches (DirectoryPlan), or null

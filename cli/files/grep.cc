@@ -39,7 +39,7 @@ struct GrepOutput {
   bool found = false;
   bool has_lines = false;  // the log has had lines to print up to here
   size_t log = 0;
-  std::string warning;
+  std::optional<std::pair<std::string, FileWarning>> warning = std::nullopt;
   absl::Status error;
 };
 
@@ -73,8 +73,8 @@ class GrepJob final : private LogListener {
  private:
   absl::Status OnLine(const LogLine& line) override { return printer_.Print(line); }
   absl::Status Flush() override { return printer_.Flush(); }
-  void OnWarning(const std::string& text) override {
-    Give({.text = printer_.Take(), .warning = text});
+  void OnWarning(const std::string& path, FileWarning warning) override {
+    Give({.text = printer_.Take(), .warning = std::pair(path, warning)});
   }
   void OnFailure(const absl::Status& status) override {
     has_failed_ = true;
@@ -122,7 +122,7 @@ absl::StatusOr<LogIds> SearchInOrder(Client& client, Selection& selection, FileS
     }
     if (!output->text.empty()) APPENDFS_RETURN_IF_ERROR(sink(output->text));
     if (!output->error.ok()) merge.fail(output->error);
-    if (!output->warning.empty()) merge.warn(output->warning);
+    if (output->warning) merge.warn(output->warning->first, output->warning->second);
     if (output->found) found.insert(LogOf(selection.logs[output->log].files.back().status));
     if (output->found && options.print == GrepOptions::Print::kNothing) break;
   }
@@ -145,7 +145,7 @@ absl::StatusOr<LogIds> PrintMerged(Client& client, const std::vector<SelectedLog
 struct NewestLines {
   std::deque<std::string> lines;
   uint64_t in_range = 0;  // also counts the lines that were dropped
-  std::vector<PathGap> gaps;
+  Gaps gaps;
   std::vector<absl::Status> warnings, failures;
 };
 
@@ -158,7 +158,8 @@ absl::StatusOr<NewestLines> FindNewestLines(Client& client, const std::vector<st
   select.fail = [&newest](const absl::Status& status) { newest.failures.push_back(status); };
   select.warn = [&newest](const absl::Status& status) { newest.warnings.push_back(status); };
   const MergeOptions merge{
-      .warn = [&select](const std::string& text) { select.warn(MakeError(v1::INVALID, text)); },
+      .warn = [&newest](const std::string& path,
+                        FileWarning kind) { newest.gaps.files[kind].insert(path); },
       .fail = select.fail};
   APPENDFS_ASSIGN_OR_RETURN(Selection selection, SelectLogs(client, paths, select));
   newest.gaps = std::move(selection.gaps);
@@ -167,7 +168,7 @@ absl::StatusOr<NewestLines> FindNewestLines(Client& client, const std::vector<st
     return absl::OkStatus();
   });
   const auto keep = [&](const LogLine& line) {
-    if (!line.time || line.time->second >= select.times.since_ns / 1'000'000'000) ++newest.in_range;
+    if (!line.time || line.time->written_ms >= select.times.since_ns / 1'000'000) ++newest.in_range;
     if (newest.lines.size() == options.last) newest.lines.pop_front();
     newest.lines.emplace_back();
     APPENDFS_RETURN_IF_ERROR(printer.Print(line));
@@ -193,6 +194,7 @@ absl::StatusOr<bool> PrintNewest(Client& client, const std::vector<std::string>&
       SearchNewest(options.last, since_ns, until_ns != 0 ? std::min(until_ns, now_ns) : now_ns,
                    search_from));
   if (!is_enough) APPENDFS_RETURN_IF_ERROR(search_from(since_ns).status());
+  if (is_enough) newest.gaps.files.erase(FileWarning::kOmitsLate);  // those are not the newest
   std::ranges::for_each(newest.warnings, select.warn);
   std::ranges::for_each(newest.failures, select.fail);
   gaps.BeforeResults(newest.gaps);
@@ -207,10 +209,12 @@ absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::stri
                                      const std::function<bool()>& stop) {
   const bool needs_times =
       options.timestamps || options.json || options.search.since_ns > SystemClock().WallNanos();
+  const auto warn = [&select](const std::string& text) {
+    select.warn(MakeError(v1::INVALID, text));
+  };
   APPENDFS_ASSIGN_OR_RETURN(
       const std::unique_ptr<MatchFollower> follower,
-      MatchFollower::Create(client, search, paths,
-                            {options.files, needs_times, merge.warn, merge.fail}));
+      MatchFollower::Create(client, search, paths, {options.files, needs_times, warn, merge.fail}));
   const bool has_several =
       paths.size() > 1 || options.files.recursive || HasWildcard(paths.front());
   LinePrinter printer(options, has_several, search.matcher(), sink);
@@ -222,7 +226,9 @@ absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::stri
   APPENDFS_RETURN_IF_ERROR(PrintMerged(client, existing.logs, search, merge, printer).status());
   gaps.AfterResults();
   const auto print = [&](const LogLine& line) {
-    const bool is_early = line.time && line.time->second < options.search.since_ns / 1'000'000'000;
+    const uint64_t since_ms = options.search.since_ns / 1'000'000;
+    const bool is_early =
+        line.time && line.time->second < since_ms / 1000 && line.time->written_ms < since_ms;
     return is_early ? absl::OkStatus() : printer.Print(line);
   };
   while (!stop || !stop()) {
@@ -250,13 +256,12 @@ absl::StatusOr<GrepResult> Grep(Client& client, const std::vector<std::string>& 
   const auto warn = [&](const absl::Status& status) {
     if (!options.hide_unreadable || !IsUnreadable(status)) denied.Add(status);
   };
-  const MergeOptions merge{
-      .warn = [&](const std::string& text) { report(MakeError(v1::INVALID, text)); },
-      .fail =
-          [&](const absl::Status& status) {
-            result.failed = true;
-            warn(status);
-          }};
+  GapReport gaps(options.lists_gaps,
+                 [&](const std::string& text) { report(MakeError(v1::INPUT_OUTPUT, text)); });
+  const MergeOptions merge{.warn = gaps.OfFiles(), .fail = [&](const absl::Status& status) {
+                             result.failed = true;
+                             warn(status);
+                           }};
   const SelectOptions select{.files = options.files,
                              .times = {options.search.since_ns, options.search.until_ns},
                              .whole_logs = options.whole_logs,
@@ -264,8 +269,6 @@ absl::StatusOr<GrepResult> Grep(Client& client, const std::vector<std::string>& 
                              .has_recursive_flag = true,
                              .fail = merge.fail,
                              .warn = warn};
-  GapReport gaps(options.lists_gaps,
-                 [&](const std::string& text) { report(MakeError(v1::INPUT_OUTPUT, text)); });
   if (options.follow) {
     APPENDFS_ASSIGN_OR_RETURN(result.found, SearchAndFollow(client, paths, *search, options, select,
                                                             merge, gaps, denied, sink, stop));
@@ -287,7 +290,7 @@ absl::StatusOr<GrepResult> Grep(Client& client, const std::vector<std::string>& 
   if (!select.ReadsLogs() && options.print != GrepOptions::Print::kNothing &&
       !options.hide_unreadable)
     if (const std::string hint = HintAtRotatedFiles(client, selection.logs, found); !hint.empty())
-      merge.warn(hint);
+      report(MakeError(v1::INVALID, hint));
   return result;
 }
 

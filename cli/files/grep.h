@@ -22,8 +22,8 @@ struct GrepOptions {
   bool only_matching = false;    // print the matches instead of their lines
   bool separators = false;       // print "--" between lines that are not adjacent
   bool hide_unreadable = false;  // do not report files that are missing or may not be read
-  bool timestamps = false;       // start each line with its append time, in the local time zone
-  bool merge = false;            // print the lines of all files in the order of their append times
+  bool timestamps = false;       // start each line with its time, in the local time zone
+  bool merge = false;            // print the lines of all files in the order of their times
   bool follow = false;           // with `merge`: go on with the lines that are appended later
   uint64_t last = 0;             // with `merge`, unless 0: print only so many of the newest lines
   bool json = false;             // print a JSON object for each line, count or file

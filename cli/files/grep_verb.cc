@@ -312,9 +312,9 @@ void AddGrepVerb(CLI::App& app, Context& context) {
   add_list("--exclude-dir", grep->options.files.excluded_directories,
            "Skip directories whose name matches this glob");
   verb->add_flag("--line-buffered")->description("Print lines as they are found (always on)");
-  verb->add_flag("--timestamps", grep->options.timestamps, "Print each line's append time");
+  verb->add_flag("--timestamps", grep->options.timestamps, "Print when each line was written");
   verb->add_flag("--merge", grep->options.merge,
-                 "Interleave the lines of all files by append time");
+                 "Interleave the lines of all files by the time of their write");
   verb->add_option("--last", grep->last,
                    "Like --merge, but only this many of the newest lines, also from rotated files");
   verb->add_flag("--follow", grep->options.follow,

@@ -41,10 +41,13 @@ std::string_view LinePrinter::Separator(const GrepOptions& options) {
 }
 
 void LinePrinter::SetTime(const std::optional<AppendTime>& time) {
-  const std::optional<uint64_t> second =
-      time && time->exact ? std::optional(time->second) : std::nullopt;
-  if (std::exchange(second_, second) != second && second && (options_.timestamps || options_.json))
-    time_ = FormatLocalTime(absl::RFC3339_sec, *second);
+  if (!time || !time->exact || !(options_.timestamps || options_.json)) return time_.clear();
+  const uint64_t second = time->written_ms / 1000;
+  if (std::exchange(second_, second) != second || time_.empty())
+    time_ = FormatLocalTime("%Y-%m-%dT%H:%M:%S.000%Ez", second);
+  char* digit = &time_[time_.find('.') + 3];
+  for (uint64_t ms = time->written_ms, left = 3; left > 0; ms /= 10, --left)
+    *digit-- = static_cast<char>('0' + ms % 10);
 }
 
 void LinePrinter::SetName(const LogLine& line) {
@@ -85,7 +88,11 @@ void LinePrinter::PrintText(const LogLine& in_log, std::string_view text, bool h
     AddBytes(json, "path", in_log.path);
     if (in_log.is_rotated) AddBytes(json, "log", in_log.log_path);
     json["offset"] = offset;
-    if (options_.timestamps || options_.merge) json["time"] = second_ ? Json(time_) : Json(nullptr);
+    if (options_.timestamps || options_.merge) {
+      json["time"] = time_.empty() ? Json() : Json(time_);
+      json["arrival"] =
+          time_.empty() ? Json() : Json(FormatLocalTime(absl::RFC3339_sec, in_log.time->second));
+    }
     if (options_.search.since_ns == 0 && !options_.merge) json["line"] = line.number;
     AddBytes(json, "text", text);
     if (line.is_context) json["context"] = true;
@@ -96,7 +103,7 @@ void LinePrinter::PrintText(const LogLine& in_log, std::string_view text, bool h
     text_ += field;
     text_ += line.is_context ? '-' : ':';
   };
-  if (options_.timestamps) text_.append(second_ ? std::string_view(time_) : "-").append(" ");
+  if (options_.timestamps) text_.append(time_.empty() ? "-" : std::string_view(time_)).append(" ");
   if (!name_.empty()) add_field(name_);
   if (options_.numbers) add_field(Colored(kNumberColor, StrCat(line.number), options_.colors));
   if (options_.offsets) add_field(Colored(kNumberColor, StrCat(offset), options_.colors));

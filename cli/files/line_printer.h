@@ -46,8 +46,10 @@ class LinePrinter {
   std::string path_, name_;  // the path before each line, and how it is displayed; may be empty
   std::string text_;
   std::optional<std::pair<InodeId, uint64_t>> end_;  // log id and offset after the previous line
-  std::optional<uint64_t> second_;                   // the append time, if it is known
-  std::string time_;                                 // that time in RFC 3339 format
+  // The time of the line in RFC 3339 format, or empty if it is unknown. Only its milliseconds
+  // change within `second_`.
+  std::string time_;
+  uint64_t second_ = 0;
 };
 
 }  // namespace appendfs::cli

@@ -4,9 +4,9 @@
 #include <iterator>
 #include <utility>
 
-#include "cli/files/time_options.h"
 #include "cli/support/access.h"
 #include "cli/support/paths.h"
+#include "client/search/buffered_file.h"
 #include "client/search/file_planner.h"
 #include "client/search/file_search.h"
 
@@ -14,6 +14,12 @@ namespace appendfs::cli {
 
 bool IsOlderThan(const SelectedFile& file, uint64_t since_ns) {
   return file.IsUnchangedSince(since_ns) && MayOpen(file.status, Access::kRead, file.path).ok();
+}
+
+bool MayBeLate(const SelectedFile& file) {
+  constexpr uint32_t kMaxBufferedSeconds = 5;
+  return !file.status.rotated || file.FirstArrivalNs() == 0 ||
+         file.status.delay_seconds > kMaxBufferedSeconds;
 }
 
 absl::StatusOr<ReadSource> OpenSelectedFile(Client& client, const SelectedFile& file) {
@@ -29,6 +35,19 @@ absl::StatusOr<ReadSource> OpenSelectedFile(Client& client, const SelectedFile& 
   std::shared_ptr<File> open = *std::move(found);
   if (file.max_size) return ReadSource{file.path, std::move(open), *file.max_size};
   return MakeReadSource(file.path, std::move(open));
+}
+
+absl::StatusOr<AppendTime> TimeOfEncoded(const LogPart& part) {
+  APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, part.source.file->Stat());
+  return AppendTime{.second = status.ctime_ns / 1'000'000'000,
+                    .written_ms = status.mtime_ns / 1'000'000};
+}
+
+std::optional<FileWarning> WarningForLines(const LogPart& part, bool shows_times,
+                                           bool has_unknown_times) {
+  if (shows_times && part.copy_mtime_ns != 0) return FileWarning::kImported;
+  if (!part.is_exact) return FileWarning::kInexactRange;
+  return has_unknown_times ? std::optional(FileWarning::kUnknownTimes) : std::nullopt;
 }
 
 absl::Status CopyRange(const ReadSource& source, ByteRange range, Sink sink) {
@@ -74,64 +93,63 @@ bool LogReader::FollowsPrevious(size_t index) const {
   return LogOf(previous) == LogOf(file) && !GapBefore(file, &previous);
 }
 
-// Append times decrease within a log only where a rotation follows a wrong clock. The atime is that
-// of the file's creation, unless a user has set it.
-bool LogReader::IsAfterRange(const FileStatus& file) const {
-  return LogOf(file) == ended_log_ && std::min(file.atime_ns, file.mtime_ns) >= times_.until_ns &&
-         std::ranges::none_of(log_.late, [&](const LateRange& late) {
-           return late.log == ended_log_ && late.end > file.log_offset &&
-                  (!file.rotated || late.begin < file.log_offset + file.size);
-         });
+bool LogReader::IsInRange(const SelectedFile& file) const {
+  return !IsOlderThan(file, times_.since_ns) && !file.IsAfter(times_);
+}
+
+absl::StatusOr<TimedRanges> LogReader::Select(size_t index) {
+  APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, Open(index));
+  return FindTimedRanges(*source.file, source.size, log_.files[index].status,
+                         /*may_stat=*/source.end_unknown.ok(), times_, detail_);
+}
+
+uint64_t LogReader::EarliestAfter(size_t index) {
+  if (earliest_from_.empty()) {
+    earliest_from_.resize(log_.files.size() + 1, UINT64_MAX);
+    for (size_t i = log_.files.size() - 1; i > index; --i) {
+      const SelectedFile& file = log_.files[i];
+      const uint64_t second = file.FirstArrivalNs() / 1'000'000'000;
+      uint64_t earliest = (second - std::min<uint64_t>(second, file.status.delay_seconds)) * 1000;
+      if (!IsInRange(file))
+        earliest = UINT64_MAX;
+      else if (MayBeLate(file))  // after a failure, QueueFile reports it or the merge is only slow
+        earliest = Select(i).value_or(TimedRanges{.times = TimeSpread::Of(0)}).times.earliest;
+      earliest_from_[i] = std::min(earliest, earliest_from_[i + 1]);
+    }
+  }
+  return earliest_from_[index + 1];
 }
 
 absl::Status LogReader::QueueFile(size_t index) {
-  const SelectedFile& file = log_.files[index];
-  if (IsOlderThan(file, times_.since_ns) || IsAfterRange(file.status)) return absl::OkStatus();
+  if (!IsInRange(log_.files[index])) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, Open(index));
-  const FileStatus* const status = source.end_unknown.ok() ? &file.status : nullptr;
-  APPENDFS_ASSIGN_OR_RETURN(const TimedRange timed,
-                            FindTimedRange(*source.file, source.size, status, times_));
-  const auto& [range, copy_mtime_ns] = timed;
-  if (range.begin == source.size) return source.end_unknown;
-  APPENDFS_ASSIGN_OR_RETURN(const bool is_encoded, IsEncoded(*source.file, source.size));
-  if (is_encoded) {
-    queued_.emplace_back(LogPart{source, range, /*is_encoded=*/true});
+  APPENDFS_ASSIGN_OR_RETURN(const TimedRanges timed, Select(index));
+  if (timed.is_before) return source.end_unknown;
+  APPENDFS_ASSIGN_OR_RETURN(const FileFormat format, FindFormat(*source.file, source.size));
+  LogPart part{.source = source,
+               .is_encoded = format == FileFormat::kEncoded,
+               .is_exact = timed.inexact_end == 0,
+               .copy_mtime_ns = timed.copy_mtime_ns,
+               .times = timed.times};
+  if (detail_ == TimeDetail::kOrder) part.later_ms = EarliestAfter(index);
+  if (part.is_encoded) {
+    if (!timed.ranges.empty()) part.range = {timed.ranges.front().begin, timed.ranges.back().end};
+    queued_.emplace_back(std::move(part));
     return source.end_unknown;
   }
-  if (range.end < source.size) ended_log_ = LogOf(file.status);
-  std::vector<LogPart> parts = FindLateParts(source, range.end);
-  if (range.begin < range.end)
-    parts.insert(parts.begin(), {.source = source, .range = range, .copy_mtime_ns = copy_mtime_ns});
-  for (const LogPart& part : parts) {
+  part.is_binary = format == FileFormat::kBinary;
+  if (timed.omits_late) warn_(source.path, FileWarning::kOmitsLate);
+  const auto buffered = std::make_shared<BufferedFile>(source.file, source.size);
+  for (const ByteRange& range : timed.ranges) {
+    const bool is_short = range.end - range.begin < BufferedFile::kWindowBytes;
+    part.source.file = is_short && timed.ranges.size() > 1 ? buffered : source.file;
+    part.range = range;
     if (unit_ == Unit::kRecords)
       queued_.emplace_back(part);
     else
       APPENDFS_RETURN_IF_ERROR(QueueLines(index, part));
   }
-  return range.end == source.size || !log_.late.empty() ? source.end_unknown : absl::OkStatus();
-}
-
-std::vector<LogPart> LogReader::FindLateParts(const ReadSource& source, uint64_t offset) const {
-  const uint64_t base = source.file->log_offset();
-  std::vector<LogPart> parts;
-  LateRange joined;  // the times of the last part; an outage has a range for each second
-  for (const LateRange& late : log_.late) {
-    const uint64_t begin = std::max(late.begin, base + offset);
-    const uint64_t end = std::min(late.end, base + source.size);
-    if (late.log != source.file->log() || begin >= end) continue;
-    offset = end - base;
-    if (parts.empty() || parts.back().range.end != begin - base) {
-      parts.push_back({source, {begin - base}});
-      joined = late;
-    }
-    joined.first_written = std::min(joined.first_written, late.first_written);
-    joined.last_written = std::max(joined.last_written, late.last_written);
-    joined.first_delivered = std::min(joined.first_delivered, late.first_delivered);
-    joined.last_delivered = std::max(joined.last_delivered, late.last_delivered);
-    parts.back().range.end = offset;
-    parts.back().late_warning = LateLinesWarning(log_.path, joined);
-  }
-  return parts;
+  return timed.is_after ? absl::OkStatus() : source.end_unknown;
 }
 
 absl::Status LogReader::QueueLines(size_t index, LogPart part) {

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <utility>
 
 #include "cli/files/log_reader.h"
-#include "cli/files/time_options.h"
 #include "cli/support/paths.h"
 #include "client/read/timed_line_reader.h"
 #include "client/search/line_joiner.h"
@@ -35,15 +35,20 @@ class LogSearch final : private LineListener {
     uint64_t end = 0;                           // an offset in the file
     uint64_t line_ends = 0;                     // the joiner's count at the start of the segment
     std::optional<uint64_t> skipped_lines = 0;  // in the file before the segment
-    bool is_encoded = false;
-    AppendTimeCursor times;
+    uint64_t copy_mtime_ns = 0;                 // as in LogPart
+    std::optional<AppendTime> decoded_time = std::nullopt;  // of all lines of an encoded file
+    LineTimes times{copy_mtime_ns};
   };
 
-  absl::Status SearchWholeFile(const ReadSource& source);
+  absl::Status SearchWholeFile(const ReadSource& source,
+                               std::optional<AppendTime> decoded_time = std::nullopt);
+  absl::Status SearchEncoded(const LogPart& part);
   absl::Status SearchPart(const LogPart& part);
   // Returns Segment::base for a part that directly follows the last segment.
   std::optional<uint64_t> ContinuedBase(const LogPart& part) const;
   absl::Status BeginSegment(const LogPart& part);
+  // Returns the number of lines in a file before `offset`.
+  absl::StatusOr<uint64_t> CountLinesBefore(const ReadSource& source, uint64_t offset);
   // Ends the last line and its context, because the next bytes do not follow them.
   absl::Status EndText();
   Segment& SegmentAt(uint64_t offset);
@@ -51,15 +56,16 @@ class LogSearch final : private LineListener {
 
   absl::Status OnLine(const FoundLine& found) override;
   absl::Status Flush() override { return listener_.Flush(); }
-  void OnCounted(uint64_t second, uint64_t count) override { listener_.OnCounted(second, count); }
+  void OnCounted(uint64_t second, uint64_t count) override {
+    const uint64_t mtime_ns = segments_.back().copy_mtime_ns;
+    listener_.OnCounted(mtime_ns == 0 ? second : mtime_ns / 1'000'000'000, count);
+  }
   absl::Status OnDamage(const absl::Status& damage) override {
     Report(segments_.back().source.path, damage);
     return absl::OkStatus();
   }
-  void OnInexactTimes() override { is_inexact_ = true; }
-  void OnEncoded() override {
-    segments_.back().is_encoded = true;
-    segments_.back().skipped_lines = 0;
+  void OnBinary() override {
+    listener_.OnWarning(segments_.back().source.path, FileWarning::kBinary);
   }
 
   FileSearch& search_;
@@ -69,24 +75,25 @@ class LogSearch final : private LineListener {
   LineJoiner joiner_;
   std::deque<Segment> segments_;  // adjacent; those whose lines the joiner may still report
   uint64_t whole_file_count_ = 0;
-  bool is_inexact_ = false, has_searched_ = false, has_failed_ = false;
+  struct {
+    InodeId inode;
+    uint64_t offset = 0, lines = 0;
+  } counted_;  // by CountLinesBefore
+  bool has_unknown_times_ = false, has_searched_ = false, has_failed_ = false;
 };
 
 std::optional<uint64_t> LogSearch::Run(Client& client) {
   const LineSearch& options = search_.options();
-  const FileStatus& first = log_.files.front().status;
-  const bool may_be_backdated =
-      (options.since_ns != 0 || options.until_ns != 0) && first.mtime_ns < first.ctime_ns;
-  // The console shows the numbers of lines in a file that begins within the range.
-  const bool has_some_numbers = details_.times && options.since_ns != 0;
+  const TimeRange times{options.since_ns, options.until_ns};
   // A single file takes fewer reads this way.
-  if (log_.files.size() == 1 && log_.late.empty() && !may_be_backdated && !has_some_numbers) {
+  if (log_.files.size() == 1 && !times.is_set() && !details_.times) {
     const SelectedFile& file = log_.files.front();
-    if (IsOlderThan(file, options.since_ns)) return 0;
     const absl::StatusOr<ReadSource> source = OpenSelectedFile(client, file);
     Report(file.path, source.ok() ? SearchWholeFile(*source) : source.status());
   } else {
-    LogReader reader(client, log_, {options.since_ns, options.until_ns}, LogReader::Unit::kLines);
+    LogReader reader(client, log_, times, LogReader::Unit::kLines,
+                     std::bind_front(&LogListener::OnWarning, &listener_),
+                     details_.times ? TimeDetail::kLineTimes : TimeDetail::kNone);
     while (!joiner_.is_enough() && InterruptionStatus().ok()) {
       const std::optional<absl::StatusOr<LogPart>> part = reader.Next();
       if (!part) break;
@@ -111,34 +118,46 @@ void LogSearch::Report(std::string_view path, const absl::Status& status) {
   listener_.OnFailure(path.empty() ? status : WithPath(path, status));
 }
 
-absl::Status LogSearch::SearchWholeFile(const ReadSource& source) {
+absl::Status LogSearch::SearchWholeFile(const ReadSource& source,
+                                        std::optional<AppendTime> decoded_time) {
   APPENDFS_RETURN_IF_ERROR(EndText());
-  segments_.push_back({source});
-  if (search_.options().since_ns != 0) segments_.back().skipped_lines.reset();
+  segments_.push_back({.source = source, .decoded_time = decoded_time});
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t count, search_.Run(*source.file, source.size, *this));
   Report(source.path, source.end_unknown);
-  // Inexact times only add lines, so a file without matches needs no warning.
-  if (std::exchange(is_inexact_, false) && count > 0)
-    listener_.OnWarning(InexactTimesWarning(source.path));
   whole_file_count_ += count;
   has_searched_ = true;
   return EndText();
 }
 
+absl::Status LogSearch::SearchEncoded(const LogPart& part) {
+  const auto& [path, file, size, end_unknown] = part.source;  // the reader reports the last
+  const LineSearch& options = search_.options();
+  APPENDFS_ASSIGN_OR_RETURN(const AppendTime time, TimeOfEncoded(part));
+  if (time.written_ms / 1000 < options.since_ns / 1'000'000'000) return absl::OkStatus();
+  const uint64_t count = whole_file_count_;
+  APPENDFS_RETURN_IF_ERROR(SearchWholeFile({path, file, size}, time));
+  if (whole_file_count_ == count) return absl::OkStatus();
+  if (details_.times)
+    listener_.OnWarning(path, FileWarning::kDecoded);
+  else if (options.since_ns != 0 ||
+           (options.until_ns != 0 && time.written_ms >= options.until_ns / 1'000'000))
+    listener_.OnWarning(path, FileWarning::kInexactRange);
+  return absl::OkStatus();
+}
+
 absl::Status LogSearch::SearchPart(const LogPart& part) {
-  // Without `end_unknown`, which the reader reports.
-  if (part.is_encoded)
-    return SearchWholeFile({part.source.path, part.source.file, part.source.size});
+  if (part.is_encoded) return SearchEncoded(part);
+  if (part.is_binary) listener_.OnWarning(part.source.path, FileWarning::kBinary);
   APPENDFS_RETURN_IF_ERROR(BeginSegment(part));
   const uint64_t count = joiner_.count();
   APPENDFS_RETURN_IF_ERROR(search_.Continue(*part.source.file, part.range, joiner_));
   has_searched_ = true;
   if (part.is_fragment) return absl::OkStatus();
   APPENDFS_RETURN_IF_ERROR(joiner_.Finish());
-  if (joiner_.count() > count) {
-    if (!part.range.exact) listener_.OnWarning(InexactTimesWarning(part.source.path));
-    if (!part.late_warning.empty()) listener_.OnWarning(part.late_warning);
-  }
+  if (const auto warning =
+          WarningForLines(part, details_.times, std::exchange(has_unknown_times_, false));
+      warning && joiner_.count() > count)
+    listener_.OnWarning(part.source.path, *warning);
   // Close the files that the context of a later match cannot reach.
   while (segments_.size() > 1 &&
          (!search_.options().positions ||
@@ -169,16 +188,26 @@ absl::Status LogSearch::BeginSegment(const LogPart& part) {
     segments_.back().end = part.range.end;
     return absl::OkStatus();
   }
-  Segment& segment = segments_.emplace_back(
-      Segment{part.source, base.value_or(file.log_offset()), part.range.end, joiner_.line_ends()});
+  Segment& segment =
+      segments_.emplace_back(Segment{part.source, base.value_or(file.log_offset()), part.range.end,
+                                     joiner_.line_ends(), 0, part.copy_mtime_ns});
   if (part.range.begin > 0 && (search_.options().since_ns != 0 || !details_.numbers)) {
     segment.skipped_lines.reset();
     return absl::OkStatus();
   }
-  return CopyRange(part.source, {0, part.range.begin}, [&segment](std::string_view bytes) {
-    *segment.skipped_lines += static_cast<uint64_t>(std::ranges::count(bytes, '\n'));
-    return absl::OkStatus();
-  });
+  APPENDFS_ASSIGN_OR_RETURN(segment.skipped_lines, CountLinesBefore(part.source, part.range.begin));
+  return absl::OkStatus();
+}
+
+absl::StatusOr<uint64_t> LogSearch::CountLinesBefore(const ReadSource& source, uint64_t offset) {
+  if (counted_.inode != source.file->inode()) counted_ = {source.file->inode()};
+  APPENDFS_RETURN_IF_ERROR(
+      CopyRange(source, {counted_.offset, offset}, [this](std::string_view bytes) {
+        counted_.offset += bytes.size();
+        counted_.lines += static_cast<uint64_t>(std::ranges::count(bytes, '\n'));
+        return absl::OkStatus();
+      }));
+  return counted_.lines;
 }
 
 absl::Status LogSearch::EndText() {
@@ -201,11 +230,14 @@ absl::Status LogSearch::OnLine(const FoundLine& found) {
   line.found.offset -= first.base;
   line.found.number =
       first.skipped_lines ? *first.skipped_lines + found.number - first.line_ends : 0;
-  if (details_.times && !first.is_encoded) {
+  if (details_.times && first.decoded_time) {
+    line.time = first.decoded_time;
+  } else if (details_.times) {
     const uint64_t last_byte = found.offset + found.bytes.size() - 1;
     Segment& last = SegmentAt(last_byte);
     APPENDFS_ASSIGN_OR_RETURN(
         line.time, last.times.At(*last.source.file, last_byte - last.base, last.source.size));
+    has_unknown_times_ |= !line.time->exact;
   }
   return listener_.OnLine(line);
 }

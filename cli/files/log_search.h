@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "cli/files/gap_warnings.h"
 #include "cli/files/selected_log.h"
 #include "client/search/file_search.h"
 
@@ -17,8 +18,7 @@ class LogListener {
   virtual absl::Status OnLine(const LogLine& line) = 0;
   virtual absl::Status Flush() = 0;
   virtual void OnCounted(uint64_t /*second*/, uint64_t /*count*/) {}
-  // Some matches may be from outside the time range.
-  virtual void OnWarning(const std::string& text) = 0;
+  virtual void OnWarning(const std::string& path, FileWarning warning) = 0;
   // A file could not be searched to its end. The search continues with the next one.
   virtual void OnFailure(const absl::Status& status) = 0;
 };

@@ -163,7 +163,8 @@ absl::StatusOr<LogLine> MatchFollower::Locate(const FoundLine& found) {
   line.file = FileInLog::Of(file);
   const bool reads_logs = search_.options().since_ns != 0;
   if (std::exchange(last_file_, file.inode()) != file.inode()) {
-    times_ = {};
+    const absl::StatusOr<uint64_t> copy_mtime_ns = options_.needs_times ? FindMtimeOfCopy(file) : 0;
+    times_ = LineTimes(copy_mtime_ns.value_or(0));
     rotated_path_.clear();
     if (reads_logs && file.final_size())
       rotated_path_ = FindRotatedPath(client_, pending_path_, file).value_or("");

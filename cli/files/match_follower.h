@@ -74,7 +74,7 @@ class MatchFollower {
   std::map<std::string, TrailingContext> contexts_;  // the pending ones, by the path of the log
   InodeId last_file_;                                // of the latest match
   std::string rotated_path_;  // of `last_file_`; empty unless it is known to be rotated
-  AppendTimeCursor times_;    // of `last_file_`
+  LineTimes times_;           // of `last_file_`
   bool is_follower_failing_ = false, is_search_failing_ = false;
 };
 

@@ -1,6 +1,7 @@
 #include "cli/files/merge_by_time.h"
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -8,16 +9,15 @@
 #include <tuple>
 #include <utility>
 
+#include "cli/files/line_sorter.h"
 #include "cli/files/log_search.h"
 #include "cli/files/merge_input.h"
 #include "cli/files/plan_files.h"
-#include "cli/support/format.h"
 #include "client/follow/rotation_tracker.h"
 #include "client/meta/path.h"
 #include "client/search/ordered_jobs.h"
 #include "common/interruption.h"
 #include "common/log_chain.h"
-#include "common/str_cat.h"
 
 namespace appendfs::cli {
 namespace {
@@ -66,17 +66,29 @@ class Merger final : private LogListener {
 
   // Returns the inputs that have lines, each at its first.
   MergeInputs Open(const std::vector<SelectedLog>& logs);
-  // Prints the input's lines of one second, and returns true if it has more lines after them.
-  absl::StatusOr<bool> PrintSecond(MergeInput& input);
+  absl::Status Run(MergeInputs inputs);
 
  private:
-  void PrintEncoded(const ReadSource& source);
+  // The file of lines that wait in the sorter.
+  struct HeldFile {
+    const SelectedLog* log = nullptr;
+    std::string path;
+    FileInLog file;
+    std::optional<ReadSource> encoded;
+  };
+  // Prints the input's line, or holds it if a later one may be earlier.
+  absl::Status PrintOrHold(const MergeInput& input, size_t index);
+  // Prints the held lines up to a time, and within that millisecond up to an input.
+  absl::Status PrintHeld(std::pair<uint64_t, size_t> limit);
+  absl::Status PrintEncoded(const ReadSource& source);
   // Reports what MergeInput::Next has met.
   void AfterStep(MergeInput& input, bool has_more);
 
   absl::Status OnLine(const LogLine& line) override { return printed_ = print_(line); }
   absl::Status Flush() override { return absl::OkStatus(); }
-  void OnWarning(const std::string&) override {}  // PrintEncoded has a more precise one
+  void OnWarning(const std::string& path, FileWarning warning) override {
+    options_.warn(path, warning);
+  }
   void OnFailure(const absl::Status& status) override {
     if (printed_.ok()) options_.fail(status);
   }
@@ -86,6 +98,9 @@ class Merger final : private LogListener {
   const MergeOptions& options_;
   const PrintLine print_;
   absl::Status printed_;
+  LineSorter held_;
+  std::deque<HeldFile> held_files_;
+  std::map<std::pair<size_t, InodeId>, size_t> held_indexes_;  // by input and inode
 };
 
 MergeInputs Merger::Open(const std::vector<SelectedLog>& logs) {
@@ -118,33 +133,67 @@ MergeInputs Merger::Open(const std::vector<SelectedLog>& logs) {
 }
 
 void Merger::AfterStep(MergeInput& input, bool has_more) {
-  for (const std::string& warning : input.TakeWarnings()) options_.warn(warning);
+  for (const auto& [path, warning] : input.TakeWarnings()) options_.warn(path, warning);
   for (const absl::Status& failure : input.TakeFailures()) options_.fail(failure);
   if (!has_more && options_.on_end) options_.on_end(input.log(), input.context());
 }
 
-void Merger::PrintEncoded(const ReadSource& source) {
+absl::Status Merger::PrintEncoded(const ReadSource& source) {
   const SelectedFile file{
       .path = source.path, .mtime_known = false, .max_size = source.size, .open = source.file};
-  if (SearchLog(client_, search_, {source.path, {file}}, {}, *this).value_or(0) > 0)
-    options_.warn(StrCat(PrintableName(source.path),
-                         ": is compressed or in UTF-16, so the append times of its lines are "
-                         "unknown; all of them are printed at the file's modification time"));
+  SearchLog(client_, search_, {source.path, {file}}, {.times = true}, *this);
+  return printed_;
 }
 
-absl::StatusOr<bool> Merger::PrintSecond(MergeInput& input) {
-  const uint64_t second = input.line().time->second;
-  bool has_more = true;
-  while (has_more && input.line().time->second == second) {
-    if (input.encoded() != nullptr)
-      PrintEncoded(*input.encoded());
-    else
-      printed_ = print_(input.line());
-    APPENDFS_RETURN_IF_ERROR(printed_);
-    has_more = input.Next();
+absl::Status Merger::PrintOrHold(const MergeInput& input, size_t index) {
+  const LogLine& line = input.line();
+  const ReadSource* const encoded = input.encoded();
+  if (line.time->written_ms == input.earliest_ms())
+    return encoded != nullptr ? PrintEncoded(*encoded) : print_(line);
+  const auto [file, is_new] =
+      held_indexes_.try_emplace({index, line.file.inode}, held_files_.size());
+  if (is_new)
+    held_files_.push_back({&input.log(), std::string(line.path), line.file,
+                           encoded != nullptr ? std::optional(*encoded) : std::nullopt});
+  return held_.Push({{*line.time, index, 0, file->second, line.found.offset, line.found.is_context},
+                     std::string(line.found.bytes)});
+}
+
+absl::Status Merger::PrintHeld(std::pair<uint64_t, size_t> limit) {
+  while (!held_.empty() && InterruptionStatus().ok()) {
+    const auto& [header, bytes] = held_.top();
+    if (std::pair(header.time.written_ms, header.input) > limit) break;
+    const HeldFile& from = held_files_[header.file];
+    const FoundLine found{bytes, header.offset, 0, header.is_context};
+    APPENDFS_RETURN_IF_ERROR(from.encoded ? PrintEncoded(*from.encoded)
+                                          : print_({from.log->path, from.log->is_rotated, from.path,
+                                                    from.file, found, header.time}));
+    APPENDFS_RETURN_IF_ERROR(held_.Pop());
   }
-  AfterStep(input, has_more);
-  return has_more;
+  return InterruptionStatus();
+}
+
+// It always continues with the input that may have the earliest line. A log with one writer is in
+// order, so its lines are not held.
+absl::Status Merger::Run(MergeInputs inputs) {
+  std::set<std::pair<uint64_t, size_t>> next;  // MergeInput::earliest_ms, and the input's index
+  for (const auto& input : inputs) next.emplace(input->earliest_ms(), next.size());
+  while (!next.empty()) {
+    auto first = next.extract(next.begin());
+    auto& [earliest_ms, index] = first.value();
+    MergeInput& input = *inputs[index];
+    APPENDFS_RETURN_IF_ERROR(PrintHeld(first.value()));
+    APPENDFS_RETURN_IF_ERROR(PrintOrHold(input, index));
+    const bool has_more = input.Next();
+    AfterStep(input, has_more);
+    if (has_more) {
+      earliest_ms = input.earliest_ms();
+      next.insert(std::move(first));
+    } else {
+      inputs[index].reset();
+    }
+  }
+  return PrintHeld({UINT64_MAX, SIZE_MAX});
 }
 
 }  // namespace
@@ -156,17 +205,7 @@ absl::Status MergeByTime(Client& client, std::vector<SelectedLog> logs, FileSear
   Merger merger(client, search, options, print);
   MergeInputs inputs = merger.Open(logs);
   OrderRotatedFiles(inputs);
-  std::set<std::pair<uint64_t, size_t>> next;  // the second of each input's line, and its index
-  for (const auto& input : inputs) next.emplace(input->line().time->second, next.size());
-  while (!next.empty() && InterruptionStatus().ok()) {
-    const size_t index = next.extract(next.begin()).value().second;
-    APPENDFS_ASSIGN_OR_RETURN(const bool has_more, merger.PrintSecond(*inputs[index]));
-    if (has_more)
-      next.emplace(inputs[index]->line().time->second, index);
-    else
-      inputs[index].reset();
-  }
-  return InterruptionStatus();
+  return merger.Run(std::move(inputs));
 }
 
 }  // namespace appendfs::cli

@@ -1,10 +1,9 @@
 #include "cli/files/merge_input.h"
 
-#include "cli/files/time_options.h"
-#include "cli/support/format.h"
+#include <algorithm>
+
 #include "cli/support/paths.h"
 #include "client/search/timed_match_reader.h"
-#include "common/str_cat.h"
 
 namespace appendfs::cli {
 
@@ -14,8 +13,17 @@ MergeInput::MergeInput(Client& client, FileSearch& search, const SelectedLog& lo
       log_(log),
       selects_all_(selects_all),
       buffer_bytes_(buffer_bytes),
-      parts_(client, log, {search.options().since_ns, search.options().until_ns},
-             LogReader::Unit::kLines) {}
+      parts_(
+          client, log, {search.options().since_ns, search.options().until_ns},
+          LogReader::Unit::kLines,
+          [this](const std::string& path, FileWarning kind) { warnings_.emplace_back(path, kind); },
+          TimeDetail::kOrder) {}
+
+uint64_t MergeInput::earliest_ms() const {
+  const uint64_t ms = line_.time->written_ms;
+  const uint64_t in_file = std::max(part_.times.earliest, ms - std::min(ms, part_.times.disorder));
+  return std::min({ms, in_file, part_.later_ms});
+}
 
 bool MergeInput::Next() {
   while (true) {
@@ -43,10 +51,13 @@ absl::StatusOr<bool> MergeInput::BeginPart(LogPart part) {
       before->log_offset() + previous.range.end != file->log_offset() + part_.range.begin)
     context_ = {};
   if (part_.is_encoded) {
-    APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, file->Stat());
-    line_ = {.time = AppendTime{.second = status.mtime_ns / 1'000'000'000}};
+    APPENDFS_ASSIGN_OR_RETURN(const AppendTime time, TimeOfEncoded(part_));
+    line_ = {log_.path, log_.is_rotated, part_.source.path, FileInLog::Of(*file), {}, time};
     return true;
   }
+  if (part_.is_binary) warnings_.emplace_back(part_.source.path, FileWarning::kBinary);
+  warned_.reset();
+  const LineTimes times(part_.copy_mtime_ns);
   ByteRange rest = part_.range;
   bool has_line = false;
   if (part_.is_fragment && !previous.is_fragment) {
@@ -54,7 +65,7 @@ absl::StatusOr<bool> MergeInput::BeginPart(LogPart part) {
     cut_line_.clear();
   }
   if (part_.is_fragment || previous.is_fragment) {
-    TimedLineReader first(file, rest, buffer_bytes_);
+    TimedLineReader first(file, rest, buffer_bytes_, times);
     APPENDFS_RETURN_IF_ERROR(first.Next().status());
     cut_line_ += first.line();
     if (part_.is_fragment) return false;
@@ -63,9 +74,9 @@ absl::StatusOr<bool> MergeInput::BeginPart(LogPart part) {
         Select(cut_start_.source, {cut_line_, cut_start_.range.begin}, first.time(), selects_all_);
   }
   if (selects_all_ || search_.options().HasContext())
-    lines_ = std::make_unique<TimedLineReader>(file, rest, buffer_bytes_);
+    lines_ = std::make_unique<TimedLineReader>(file, rest, buffer_bytes_, times);
   else
-    lines_ = std::make_unique<TimedMatchReader>(file, search_, rest, buffer_bytes_);
+    lines_ = std::make_unique<TimedMatchReader>(file, search_, rest, buffer_bytes_, times);
   return has_line;
 }
 
@@ -80,21 +91,10 @@ bool MergeInput::Select(const ReadSource& source, FoundLine found, const AppendT
                         bool is_match) {
   if (!is_match && !context_.Selects(search_, found)) return false;
   line_ = {log_.path, log_.is_rotated, source.path, FileInLog::Of(*source.file), found, time};
-  if (!part_.late_warning.empty()) warnings_.push_back(std::exchange(part_.late_warning, {}));
-  if (part_.copy_mtime_ns != 0) {
-    line_.time->second = part_.copy_mtime_ns / 1'000'000'000;
-    if (!std::exchange(has_inexact_times_, true))
-      warnings_.push_back(StrCat(PrintableName(source.path),
-                                 ": is imported, so the append times of its lines are unknown; all "
-                                 "of them are printed at the file's modification time"));
-  }
-  if (time.exact && !part_.range.exact && !std::exchange(has_inexact_times_, true))
-    warnings_.push_back(InexactTimesWarning(source.path));
-  if (!time.exact && !std::exchange(has_inexact_times_, true))
-    warnings_.push_back(
-        StrCat(PrintableName(log_.path),
-               ": some lines are in a chunk without a time index, so they may be out of order or "
-               "from outside the time range"));
+  const std::optional<FileWarning> warning =
+      WarningForLines(part_, /*shows_times=*/true, !time.exact);
+  if (warning && std::exchange(warned_, warning) != warning)
+    warnings_.emplace_back(part_.source.path, *warning);
   return true;
 }
 

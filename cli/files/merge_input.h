@@ -13,7 +13,7 @@
 
 namespace appendfs::cli {
 
-// Steps through the matching lines of one log with their append times, for MergeByTime. A
+// Steps through the matching lines of one log in file order, with their times, for MergeByTime. A
 // compressed file is a single step. Not thread-safe.
 class MergeInput {
  public:
@@ -24,13 +24,17 @@ class MergeInput {
   // Moves to the next step, at first to the first one. Returns false at the end.
   bool Next();
   const LogLine& line() const { return line_; }
-  // Returns the compressed file of this step, or null. Its line() has only a time, the mtime.
+  // Returns a time in milliseconds before which neither this line nor a later one was written.
+  uint64_t earliest_ms() const;
+  // Returns the compressed file of this step, or null. Its line() has no bytes.
   const ReadSource* encoded() const { return part_.is_encoded ? &part_.source : nullptr; }
   const SelectedLog& log() const { return log_; }
   const TrailingContext& context() const { return context_; }
 
   // Return what has happened since the last call.
-  std::vector<std::string> TakeWarnings() { return std::exchange(warnings_, {}); }
+  std::vector<std::pair<std::string, FileWarning>> TakeWarnings() {
+    return std::exchange(warnings_, {});
+  }
   std::vector<absl::Status> TakeFailures() { return std::exchange(failures_, {}); }
 
  private:
@@ -50,8 +54,8 @@ class MergeInput {
   std::string cut_line_;               // the latest line that a rotation has cut
   TrailingContext context_;
   LogLine line_;
-  bool has_inexact_times_ = false;
-  std::vector<std::string> warnings_;
+  std::optional<FileWarning> warned_;  // of the current part
+  std::vector<std::pair<std::string, FileWarning>> warnings_;
   std::vector<absl::Status> failures_;
 };
 

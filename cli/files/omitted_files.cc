@@ -59,7 +59,7 @@ std::string HintAtRenamedFiles(NameCache& names, const Selection& selection,
   for (const SelectedLog& log : selection.logs)
     for (const SelectedFile& file : log.files) selected.insert(file.status.inode);
   std::set<std::string> with_gaps;  // these have a more precise warning
-  for (const PathGap& gap : selection.gaps) with_gaps.insert(gap.path);
+  for (const PathGap& gap : selection.gaps.logs) with_gaps.insert(gap.path);
   for (const SelectedLog& log : selection.logs) {
     const SelectedFile& current = log.current;
     const std::string name(LastComponent(current.entry_path));

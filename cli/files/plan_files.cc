@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 
+#include "cli/files/log_reader.h"
 #include "cli/support/access.h"
 #include "client/search/file_planner.h"
 
@@ -26,9 +27,10 @@ void PlanFiles(Client& client, const FileSearch& search, PlanOptions options,
         continue;
       }
       if (previous != nullptr) before_range.emplace(0, std::exchange(previous, nullptr));
-      in_range.emplace(options.merges ? place++ : 0, &file);
+      if (file.IsAfter({.until_ns = search.options().until_ns})) continue;
+      in_range.emplace(options.merges && !MayBeLate(file) ? place : 0, &file);
+      ++place;
     }
-    options.with_times |= log.files.size() > 1;
   }
   for (const auto* const files : {&in_range, &before_range}) {
     std::vector<FilePlanner::Input> inputs;

@@ -45,15 +45,15 @@ absl::Status PrintWholeFile(Client& client, const SelectedFile& file, Sink sink)
   return FetchFrom(source, file.path, 0, kWholeFile, sink, ShowsProgressBar()).status();
 }
 
-absl::Status PrintLogPart(const Context& context, const LogPart& part, Sink sink) {
-  if (!part.range.exact) context.Warn(InexactTimesWarning(part.source.path));
-  if (part.is_encoded) context.Warn(EncodedFileWarning(part.source.path));
-  if (!part.late_warning.empty()) context.Warn(part.late_warning);
+absl::Status PrintLogPart(const LogPart& part, const WarnOfFile& warn, Sink sink) {
+  if (!part.is_exact) warn(part.source.path, FileWarning::kInexactRange);
+  if (part.is_encoded) warn(part.source.path, FileWarning::kEncodedBytes);
   return CopyRange(part.source, part.range, sink);
 }
 
 ExitCode RunMerge(const Context& context, Client& client, const std::vector<SelectedLog>& logs,
-                  const CatArguments& cat, const TimeRange& times, Sink sink) {
+                  const CatArguments& cat, const TimeRange& times, const WarnOfFile& warn,
+                  Sink sink) {
   const GrepOptions format{.search = {.patterns = {""},
                                       .syntax = {.dialect = Dialect::kFixed, .bytes = true},
                                       .positions = true,
@@ -69,7 +69,7 @@ ExitCode RunMerge(const Context& context, Client& client, const std::vector<Sele
   Failures failures(context);
   DeniedPaths denied([&failures](const absl::Status& status) { failures.Report(status); });
   const MergeOptions options{.selects_all = true,
-                             .warn = [&context](const std::string& text) { context.Warn(text); },
+                             .warn = warn,
                              .fail = [&denied](const absl::Status& status) { denied.Add(status); }};
   LinePrinter printer(format, /*has_several=*/true, (*search)->matcher(), sink);
   LogIds printed;
@@ -103,16 +103,17 @@ ExitCode PrintFiles(const Context& context, const CatArguments& cat, const TimeR
   GapReport gaps(cat.times.lists_gaps || context.json,
                  [&context](const std::string& text) { context.Warn(text); });
   gaps.BeforeResults(selection->gaps);
+  const WarnOfFile warn = gaps.OfFiles();
   if (cat.merge)
-    return failures.EndWith(RunMerge(context, client, selection->logs, cat, times, sink));
+    return failures.EndWith(RunMerge(context, client, selection->logs, cat, times, warn, sink));
   for (const SelectedLog& log : selection->logs) {
     if (!times.is_set()) {
       failures.Report(PrintWholeFile(client, log.files.front(), sink));
       continue;
     }
-    LogReader reader(client, log, times, LogReader::Unit::kRecords);
+    LogReader reader(client, log, times, LogReader::Unit::kRecords, warn);
     while (const std::optional<absl::StatusOr<LogPart>> part = reader.Next())
-      failures.Report(part->ok() ? PrintLogPart(context, **part, sink) : part->status());
+      failures.Report(part->ok() ? PrintLogPart(**part, warn, sink) : part->status());
   }
   return failures.EndWith(ExitCode::kDone);
 }
@@ -164,8 +165,9 @@ void AddPrintVerbs(CLI::App& app, Context& context) {
   verb->add_flag("-A,--show-all", cat->show_all, "Same as -vET");
   cat->times.AddTo(*verb);
   CLI::Option* merge = verb->add_flag(
-      "--merge", cat->merge, "Interleave the lines of all files by append time, with file names");
-  verb->add_flag("--timestamps", cat->timestamps, "With --merge: print each line's append time")
+      "--merge", cat->merge,
+      "Interleave the lines of all files by the time of their write, with file names");
+  verb->add_flag("--timestamps", cat->timestamps, "With --merge: print when each line was written")
       ->needs(merge);
   context.ReadsPath(verb->add_option("PATH", cat->paths, "Files or patterns"))->required();
 }

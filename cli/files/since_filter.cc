@@ -4,9 +4,9 @@ namespace appendfs::cli {
 
 absl::StatusOr<uint64_t> SinceFilter::FindBegin(File& file) const {
   APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, file.Stat());
-  APPENDFS_ASSIGN_OR_RETURN(const TimedRange timed,
-                            FindTimedRange(file, status.size, &status, {.since_ns = since_ns_}));
-  return FindLineStart(file, timed.range.begin);
+  APPENDFS_ASSIGN_OR_RETURN(const LinesSince lines,
+                            FindLinesSince(file, status.size, status, since_ns_));
+  return lines.begin;
 }
 
 bool SinceFilter::Trim(FollowedRecord& record) {

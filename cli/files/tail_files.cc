@@ -15,7 +15,7 @@
 #include "cli/files/omitted_files.h"
 #include "cli/files/since_filter.h"
 #include "cli/files/tail_start.h"
-#include "cli/files/time_options.h"
+#include "cli/files/undelivered_hosts.h"
 #include "cli/support/format.h"
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
@@ -80,6 +80,7 @@ class TailRun {
   std::string out_;
   absl::Status first_;
   GapReport gaps_{options_.lists_gaps, options_.warn};
+  const WarnOfFile warn_of_file_ = gaps_.OfFiles();
   struct {
     std::string path, bytes;
     FileOffset offset;
@@ -117,9 +118,9 @@ void TailRun::EndJsonLine() {
 
 absl::Status TailRun::PrintPart(const SelectedLog& log, const LogPart& part) {
   const std::string& path = part.source.path;
-  if (!part.range.exact) Warn(InexactTimesWarning(path));
-  if (part.range.begin < part.source.size && part.is_encoded) Warn(EncodedFileWarning(path));
-  if (part.range.begin < part.range.end && !part.late_warning.empty()) Warn(part.late_warning);
+  if (!part.is_exact) warn_of_file_(path, FileWarning::kInexactRange);
+  if (part.range.begin < part.source.size && part.is_encoded)
+    warn_of_file_(path, FileWarning::kEncodedBytes);
   SwitchTo(log.path);
   FileOffset at(part.range.begin);
   absl::Status written;
@@ -144,7 +145,7 @@ absl::Status TailRun::PrintPart(const SelectedLog& log, const LogPart& part) {
 }
 
 absl::Status TailRun::PrintLog(const SelectedLog& log) {
-  LogReader reader(client_, log, options_.times, LogReader::Unit::kLines);
+  LogReader reader(client_, log, options_.times, LogReader::Unit::kLines, warn_of_file_);
   std::vector<LogPart> parts;
   std::vector<absl::Status> errors;
   while (std::optional<absl::StatusOr<LogPart>> part = reader.Next()) {
@@ -198,13 +199,13 @@ FollowOptions TailRun::MakeFollowOptions() {
     APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, MakeReadSource(path, file));
     ++started_files_;
     bool is_short = false;
-    absl::StatusOr<ByteRange> tail = FindTail(*file, source.size, path, options_, &is_short);
+    absl::StatusOr<ByteRange> tail = FindTail(source, status, options_, warn_of_file_, &is_short);
     if (is_short || status.rotated) started_.push_back({path, {{path, status}}});
     return tail;
   };
   follow.find_log_start = [this](const std::string& path, const std::vector<FileStatus>& files) {
     ++started_files_;
-    return FindFollowStart(client_, path, files, options_);
+    return FindFollowStart(client_, path, files, options_, warn_of_file_);
   };
   follow.skips_rotated = [this](const std::string& path, const FileStatus& file) {
     return (options_.from_line == 0 && options_.lines == 0) ||
@@ -242,6 +243,11 @@ absl::Status TailRun::Start(const std::vector<std::string>& paths) {
     cursor_.emplace(std::move(file), STDOUT_FILENO);
   }
   APPENDFS_ASSIGN_OR_RETURN(auto targets, ToFollowTargets(paths));
+  if (options_.times.is_set()) {
+    APPENDFS_ASSIGN_OR_RETURN(const Gaps hosts,
+                              FindUndeliveredHosts(client_, targets, options_.times));
+    gaps_.BeforeResults(hosts);
+  }
   APPENDFS_ASSIGN_OR_RETURN(
       follower_, PlannedFollower::Create(client_, std::move(targets), MakeFollowOptions(),
                                          FirstTailBytes(options_)));

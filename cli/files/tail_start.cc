@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "cli/files/time_options.h"
-
 namespace appendfs::cli {
 namespace {
 
@@ -74,13 +72,16 @@ uint64_t FirstTailBytes(const TailOptions& options) {
   return BackwardBlockBytes(options.lines) + 1;
 }
 
-absl::StatusOr<ByteRange> FindTail(File& file, uint64_t size, const std::string& path,
-                                   const TailOptions& options, bool* is_short) {
-  APPENDFS_ASSIGN_OR_RETURN(ByteRange range, FindLineRange(file, size, options.times));
-  if (!range.exact && options.warn) options.warn(InexactTimesWarning(path));
-  if (options.times.is_set() && range.begin == size) {
-    // An incomplete last line will be completed within the time range.
-    APPENDFS_ASSIGN_OR_RETURN(range.begin, FindLineStart(file, size));
+absl::StatusOr<ByteRange> FindTail(const ReadSource& source, const FileStatus& status,
+                                   const TailOptions& options, const WarnOfFile& warn,
+                                   bool* is_short) {
+  File& file = *source.file;
+  ByteRange range{0, source.size};
+  if (options.times.is_set()) {
+    APPENDFS_ASSIGN_OR_RETURN(const LinesSince lines,
+                              FindLinesSince(file, source.size, status, options.times.since_ns));
+    if (!lines.is_exact) warn(source.path, FileWarning::kInexactRange);
+    range.begin = lines.begin;
   }
   uint64_t count = CountToPass(options);
   APPENDFS_ASSIGN_OR_RETURN(range.begin, PassCount(file, range, /*is_last=*/true, options, count));
@@ -105,7 +106,7 @@ absl::StatusOr<bool> TrimToTail(std::vector<LogPart>& parts, const TailOptions& 
 
 absl::StatusOr<LogStart> FindFollowStart(Client& client, const std::string& path,
                                          const std::vector<FileStatus>& files,
-                                         const TailOptions& options) {
+                                         const TailOptions& options, const WarnOfFile& warn) {
   if (!options.times.is_set() && options.from_line == 1) return LogStart();
   SelectedLog log{.path = path, .is_rotated = files.size() > 1};
   for (const FileStatus& file : files)
@@ -115,7 +116,7 @@ absl::StatusOr<LogStart> FindFollowStart(Client& client, const std::string& path
   log.files.back().max_size = current.size;
   log.files.back().open = current.file;
 
-  LogReader reader(client, log, options.times, LogReader::Unit::kLines);
+  LogReader reader(client, log, options.times, LogReader::Unit::kLines, warn);
   std::vector<LogPart> parts;
   while (parts.empty() || options.from_line != 1) {
     std::optional<absl::StatusOr<LogPart>> part = reader.Next();
@@ -134,7 +135,7 @@ absl::StatusOr<LogStart> FindFollowStart(Client& client, const std::string& path
   }
   APPENDFS_RETURN_IF_ERROR(TrimToTail(parts, options).status());
   const LogPart& first = parts.front();
-  if (!first.range.exact && options.warn) options.warn(InexactTimesWarning(path));
+  if (!first.is_exact) warn(path, FileWarning::kInexactRange);
   const auto file = std::ranges::find(files, first.source.file->inode(), &FileStatus::inode);
   return LogStart{static_cast<size_t>(file - files.begin()), first.range.begin};
 }

@@ -14,10 +14,11 @@ namespace appendfs::cli {
 // Returns how many of a file's last bytes FindTail reads at first.
 uint64_t FirstTailBytes(const TailOptions& options);
 
-// Returns where a follower starts in the first `size` bytes of a file. `path` is used in warnings.
-// `is_short` is set if the file has fewer last lines than requested.
-absl::StatusOr<ByteRange> FindTail(File& file, uint64_t size, const std::string& path,
-                                   const TailOptions& options, bool* is_short = nullptr);
+// Returns where a follower starts in a file. `is_short` is set if the file has fewer last lines
+// than requested.
+absl::StatusOr<ByteRange> FindTail(const ReadSource& source, const FileStatus& status,
+                                   const TailOptions& options, const WarnOfFile& warn,
+                                   bool* is_short = nullptr);
 
 // Removes the bytes before the start from `parts`. The last part stays, even if it becomes empty.
 // Returns true if they have fewer last lines than requested.
@@ -26,6 +27,6 @@ absl::StatusOr<bool> TrimToTail(std::vector<LogPart>& parts, const TailOptions& 
 // Implements FollowOptions::find_log_start.
 absl::StatusOr<LogStart> FindFollowStart(Client& client, const std::string& path,
                                          const std::vector<FileStatus>& files,
-                                         const TailOptions& options);
+                                         const TailOptions& options, const WarnOfFile& warn);
 
 }  // namespace appendfs::cli

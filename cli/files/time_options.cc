@@ -13,9 +13,9 @@ namespace appendfs::cli {
 
 void TimeOptions::AddTo(CLI::App& verb) {
   verb.add_option("--since", since,
-                  "Only what was appended at or after this time: 10m, 14:02, yesterday, "
+                  "Only what was written at or after this time: 10m, 14:02, yesterday, "
                   "'2026-03-01 14:02:30'");
-  verb.add_option("--until", until, "Only what was appended before this time");
+  verb.add_option("--until", until, "Only what was written before this time");
   verb.add_flag("--gaps", lists_gaps, "List each gap in the time range, instead of a summary");
 }
 
@@ -54,31 +54,6 @@ std::vector<std::string> DoubtsAboutRange(const std::string& since, const std::s
   }
   std::erase(doubts, "");
   return doubts;
-}
-
-std::string InexactTimesWarning(const std::string& path) {
-  return StrCat(
-      PrintableName(path),
-      ": the append times of some lines are unknown (they are imported, compressed, dated in the "
-      "future by a wrong clock, or in a chunk without a time index), so lines from outside the "
-      "time range may be included");
-}
-
-std::string EncodedFileWarning(const std::string& path) {
-  return StrCat(PrintableName(path),
-                ": is compressed or in UTF-16, so lines and times do not apply to its bytes; "
-                "'appendfs cat --merge' and 'appendfs grep' decode most such formats");
-}
-
-std::string LateLinesWarning(const std::string& path, const LateRange& late) {
-  const auto between = [](uint64_t first, uint64_t last) {
-    return StrCat("between ", FormatLocalTime("%Y-%m-%d %H:%M:%S", first), " and ",
-                  FormatLocalTime("%Y-%m-%d %H:%M:%S %Z", last));
-  };
-  return StrCat(PrintableName(path), ": includes lines that were written ",
-                between(late.first_written, late.last_written), " and delivered from a spool ",
-                between(late.first_delivered, late.last_delivered),
-                "; lines from outside the time range may be among them");
 }
 
 }  // namespace appendfs::cli

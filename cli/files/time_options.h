@@ -25,13 +25,4 @@ struct TimeOptions {
 std::vector<std::string> DoubtsAboutRange(const std::string& since, const std::string& until,
                                           uint64_t since_ns, uint64_t now_ns);
 
-// Returns the warning for a file whose ByteRange is not exact.
-std::string InexactTimesWarning(const std::string& path);
-
-// Returns the warning for a subcommand that prints the raw bytes of a file that IsEncoded.
-std::string EncodedFileWarning(const std::string& path);
-
-// Returns the warning for the lines that a late range has added to a time range.
-std::string LateLinesWarning(const std::string& path, const LateRange& late);
-
 }  // namespace appendfs::cli

@@ -82,6 +82,7 @@ void AppendBatches::Append(std::string_view record, Appended done, uint64_t entr
   batch.entries.last = entry;
   batch.records.push_back(
       {static_cast<uint32_t>(batch.bytes->size()), std::move(done), ++records_});
+  batch.records.back().queued_at = queued_at;
   batch.bytes->append(record);
   batch.crc32c = ExtendCrc32c(batch.crc32c, record);
   bytes_ += record.size();
@@ -126,6 +127,7 @@ void AppendBatches::Load(SpooledBatch batch) {
   loaded.spooled_bytes = std::move(batch.bytes);
   loaded.crc32c = batch.crc32c;
   loaded.written = batch.written;
+  loaded.stamps = std::move(batch.stamps);
   loaded.spooled = loaded.closed = true;
   loaded.predecessor = PredecessorOf(at);
   next_ = std::min(next_, at);
@@ -162,6 +164,8 @@ void AppendBatches::ClearSequence(Batch& batch) {
 const AppendBatches::Batch& AppendBatches::SendNext() {
   NumberNext();
   Batch& batch = batches_[next_];
+  if (batch.stamps.empty() && !batch.spooled)
+    batch.stamps = stamper_.ForSending(batch.records, batch.size());
   batch.in_flight = true;
   batch.refused = false;
   ++batch.unanswered_sends;
@@ -249,8 +253,7 @@ void AppendBatches::TakeCompletions(std::vector<AppendCompletion>& answers,
     }
     bytes_ -= batch.size();
     if (batch.spooled) {
-      shipped.push_back(
-          {batch.sequence, batch.size(), *std::move(batch.outcome), batch.unproven, batch.written});
+      shipped.push_back({batch.sequence, batch.size(), *std::move(batch.outcome), batch.unproven});
     } else {
       ReleaseFlushes(batch);
       // A success proves that the spooled batches before it were stored too. A failure does not, so
@@ -289,6 +292,7 @@ std::optional<AppendCompletion> AppendBatches::Interrupt(uint64_t record, const 
     if (batch.entries.first != 0) journal_->Withdraw(inode_, batch.entries.last);
     batch.bytes->resize(answer.records.back().start);
     batch.crc32c = ExtendCrc32c(0, *batch.bytes);
+    batch.stamps.clear();
     bytes_ -= answer.bytes;
     // The empty batch was never sent. It only stays to carry its flush callbacks.
     if (batch.records.empty()) Complete(batch, why);
@@ -360,12 +364,14 @@ std::vector<AppendBatches::Spilled> AppendBatches::Spill() {
     const auto records = static_cast<uint32_t>(batch.records.size());
     const Duration span = batch.written.monotonic - batch.first_queued;
     batch.written.span_ms = static_cast<uint32_t>(span / std::chrono::milliseconds(1) + 1);
-    spilled.push_back(
-        {{batch.sequence, batch.expected, batch.payload(), batch.crc32c, records, batch.written},
-         std::move(batch.records),
-         std::move(batch.flushes),
-         std::move(batch.spool_flushes),
-         batch.opened_at});
+    if (batch.stamps.empty())
+      batch.stamps = stamper_.ForSpool(batch.records, batch.size(), batch.written);
+    spilled.push_back({{batch.sequence, batch.expected, batch.payload(), batch.crc32c, records,
+                        batch.written, std::move(batch.stamps)},
+                       std::move(batch.records),
+                       std::move(batch.flushes),
+                       std::move(batch.spool_flushes),
+                       batch.opened_at});
   }
   batches_ = std::move(rest);
   next_ = sent;

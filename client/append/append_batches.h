@@ -5,11 +5,13 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "client/append/append_completion.h"
 #include "client/append/flush_callback.h"
+#include "client/append/stamper.h"
 #include "client/append_types.h"
 #include "client/restart/queue_journal.h"
 #include "common/buffer.h"
@@ -38,6 +40,7 @@ class AppendBatches {
     Duration opened_at{};     // when this process created the batch
     Duration first_queued{};  // the time of the first record, unless the batch is from the spool
     WriteTime written;
+    std::string stamps;  // set when the batch is first sent or spilled, or loaded from the spool
     Duration spool_by = Duration::max();  // deadline for spilling, set by FlushToSpool
     bool spooled = false;                 // the batch was loaded from the spool
     bool closed = false;
@@ -65,7 +68,6 @@ class AppendBatches {
     // With SEQUENCE_FORGOTTEN: this client has not seen a later batch of its own accepted, so the
     // batches that displaced this one may be another writer's, and it may not be in the file.
     bool unproven = false;
-    WriteTime written{};
   };
   struct Flusher {
     FlushCallback done;
@@ -84,6 +86,7 @@ class AppendBatches {
 
   // From now on, mirrors the queue in `journal`. `client` is the id that batches are sent under.
   void UseJournal(QueueJournal& journal, InodeId inode, ClientId client);
+  void UseClock(std::function<Stamper::Origin()> origin) { stamper_.UseClock(std::move(origin)); }
   // Queues what an earlier process left in the journal for this file, and returns its size. If
   // `abandons` is set, batches that were sent under another client id end in doubt.
   uint64_t Restore(Duration now, bool abandons);
@@ -115,6 +118,11 @@ class AppendBatches {
   const Batch& NumberNext();
   // Like NumberNext, and also marks the batch as in flight.
   const Batch& SendNext();
+  // Returns the stamps to send with a batch that SendNext has returned.
+  std::string StampsOf(const Batch& batch) const {
+    return batch.spooled ? stamper_.FromSpool(batch.stamps, batch.size(), batch.written)
+                         : batch.stamps;
+  }
   // Resets a batch that is certainly not in the file, so that it gets a new sequence number.
   void ClearSequence(Batch& batch);
   // Schedules the batches from index `from` on to be resent unchanged.
@@ -193,6 +201,7 @@ class AppendBatches {
   InodeId inode_;    // used only with a journal
   ClientId client_;  // used only with a journal
 
+  Stamper stamper_;
   std::deque<Batch> batches_;
   size_t next_ = 0;    // batches before this index were sent to the current tail
   int in_flight_ = 0;  // sent batches without an outcome

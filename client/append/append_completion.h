@@ -22,6 +22,7 @@ struct AppendCompletion {
     uint64_t id = 0;
     Duration call_deadline = Duration::max();  // set only while a call waits for the record
     std::function<void()> on_kept{};           // see WriteContext
+    Duration queued_at{};
   };
 
   absl::StatusOr<FileOffset> outcome = FileOffset();  // offset of the batch's first byte

@@ -202,6 +202,7 @@ class LinkAppendStream final : public AppendStream,
       item.set_grant(std::move(batch.grant));
       item.set_waited_us(static_cast<uint32_t>(
           std::chrono::duration_cast<std::chrono::microseconds>(now - batch.queued_at).count()));
+      item.set_stamps(std::move(batch.stamps));
       bytes += batch.payload.size();
       payload.push_back(std::move(batch.payload));
       waiting_.pop_front();

@@ -74,6 +74,19 @@ absl::Status SpoolShareError() {
                    "the file has used up its share of the spool (see `appendfs mount-stats`)");
 }
 
+Stamper::Origin FindClockOrigin(const Appender::Shared& shared) {
+  const auto measure = [&shared] {
+    const Duration now = shared.clock.Monotonic();
+    const std::optional<uint64_t> agreed = shared.master.ClusterNanos();
+    return Stamper::Origin{
+        (agreed ? *agreed : shared.clock.WallNanos()) - static_cast<uint64_t>(now.count()),
+        agreed.has_value()};
+  };
+  // A thread that is preempted between the two clocks gets a result that is too high.
+  const Stamper::Origin first = measure(), second = measure();
+  return first.is_agreed && first.wall_ns < second.wall_ns ? first : second;
+}
+
 }  // namespace
 
 // One writer's wait for space for one record in the client's queues. All waits share one deadline,
@@ -141,6 +154,7 @@ Appender::Appender(InodeId log, Shared& shared, const v1::FilePlan* plan)
       waiters_(shared.spool == nullptr ? nullptr
                                        : std::make_unique<SpoolWaiters>(shared.options.timeout)) {
   absl::MutexLock lock(&mutex_);
+  core_.UseClock([&shared] { return FindClockOrigin(shared); });
   if (is_rotated_) {
     refusal_ = WithDetail(
         v1::Error::ROTATED,
@@ -696,12 +710,8 @@ void Appender::OnShipped(const AppenderCore::Shipped& shipped) {
   if (shipped.outcome.ok()) appended_ = shipped.sequence;
   waiters_->OnShipped(shipped, due_);
   if (shared_.verifier != nullptr) {
-    DeliveryVerifier::Delivery delivery{shipped.sequence, shipped.bytes, shipped.outcome.status(),
-                                        shipped.unproven};
-    // A batch with a forgotten offset has left the window of an earlier sender, which noted it.
-    if (shipped.outcome.ok() && late_batches_.OnDelivered(shipped.written, shared_.clock))
-      delivery.late = {*shipped.outcome, shipped.written};
-    return shared_.verifier->Add(inode_, std::move(delivery));
+    return shared_.verifier->Add(
+        inode_, {shipped.sequence, shipped.bytes, shipped.outcome.status(), shipped.unproven});
   }
   const bool taken =
       shipped.outcome.ok() || HasReason(shipped.outcome.status(), v1::SEQUENCE_FORGOTTEN);

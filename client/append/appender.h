@@ -24,7 +24,6 @@
 #include "client/spool/provisional_inode.h"
 #include "client/spool/spool.h"
 #include "client/spool/spool_session.h"
-#include "client/spool/write_time.h"
 #include "common/clock.h"
 #include "common/executor.h"
 #include "common/planted.h"
@@ -306,7 +305,6 @@ class Appender final : public AppendSink,
   AppenderCore core_ ABSL_GUARDED_BY(mutex_);
   // Callbacks that wait for batches in the spool; null if the client has no spool.
   const std::unique_ptr<SpoolWaiters> waiters_ ABSL_PT_GUARDED_BY(mutex_);
-  LateBatchDetector late_batches_ ABSL_GUARDED_BY(mutex_){shared_.options.spool_after};
   uint64_t spooled_bytes_ ABSL_GUARDED_BY(mutex_) = 0;
   StoredEnd stored_ ABSL_GUARDED_BY(mutex_);    // see PendingBytes::follows
   Sequence abandoned_ ABSL_GUARDED_BY(mutex_);  // batches up to this one are not sent any more

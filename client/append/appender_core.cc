@@ -542,7 +542,8 @@ void AppenderCore::SendBatches(Output& output, Duration now) {
     const bool closes = ClosesChunk();
     output.send.push_back({tail_->handle, tail_->epoch, batch.sequence, batch.predecessor,
                            InFileOf(*tail_, batch.expected), batch.payload(), batch.crc32c,
-                           batch.spooled ? now : batch.opened_at, closes, tail_->grant});
+                           batch.spooled ? now : batch.opened_at, closes, tail_->grant,
+                           queue_.StampsOf(batch)});
     if (!closes) continue;
     full_ = MakeError(v1::CHUNK_FULL, StrCat("chunk=", tail_->handle, " is nearly full"));
     return;

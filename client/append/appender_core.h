@@ -164,6 +164,9 @@ class AppenderCore {
   // open for appends, and the first outcome will show the size.
   void BeginAt(std::optional<uint64_t> end) { space_.BeginAt(end); }
 
+  // Stamps the batches by this clock; call it before the first record.
+  void UseClock(std::function<Stamper::Origin()> origin) { queue_.UseClock(std::move(origin)); }
+
   // Mirrors the queue in `journal`; call it before the first record.
   void UseJournal(QueueJournal& journal, InodeId inode) {
     queue_.UseJournal(journal, inode, client_);

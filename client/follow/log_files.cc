@@ -27,7 +27,6 @@ class LogFileFinder {
   struct Found {
     std::map<uint64_t, DirectoryEntry> files;  // by offset
     std::set<InodeId> former_logs;
-    std::vector<LateRange> late;
   };
 
   LogFileFinder(NameCache& names, InodeId directory, const TimeRange& times)
@@ -55,8 +54,7 @@ class LogFileFinder {
     for (size_t next = 0; next < queries.size();) {
       v1::ListLogsRequest request;
       request.set_inode(directory_.value());
-      request.set_since_ns(times_.since_ns);
-      request.set_until_ns(times_.until_ns);
+      request.set_since_ns(times_.first_arrival_ns());
       for (size_t i = next; i < queries.size() && request.queries_size() < kQueriesPerRequest;
            ++i) {
         v1::ListLogsRequest::Query& query = *request.add_queries();
@@ -70,7 +68,7 @@ class LogFileFinder {
         return MakeError(v1::INPUT_OUTPUT, "the master has sent a malformed list of logs");
       is_indexed &= response.is_indexed();
       for (const v1::ListLogsResponse::Log& log : response.logs()) {
-        Take(log, queries[next].log, found[next]);
+        Take(log, found[next]);
         if (log.has_more()) break;
         ++next;
       }
@@ -78,15 +76,12 @@ class LogFileFinder {
     return is_indexed;
   }
 
-  static void Take(const v1::ListLogsResponse::Log& log, InodeId id, Found& found) {
+  static void Take(const v1::ListLogsResponse::Log& log, Found& found) {
     for (const v1::DirectoryEntry& file : log.files()) {
       const FileStatus status = StatusAtMaster(file.entry());
       found.files[status.log_offset] = {file.name(), status.inode, status.type, status};
     }
     for (const uint64_t former : log.former_logs()) found.former_logs.emplace(former);
-    for (const v1::LateRange& late : log.late())
-      found.late.push_back({id, late.begin(), late.end(), late.first_written(), late.last_written(),
-                            late.first_delivered(), late.last_delivered()});
   }
 
   absl::Status FilterListing(const LogQuery& query, Found& found) {
@@ -114,7 +109,7 @@ class LogFileFinder {
   }
 
   bool IsBeforeRange(const FileStatus& file) const {
-    return file.rotated && SecondOfTime(file.ctime_ns) < SecondOfTime(times_.since_ns);
+    return file.rotated && SecondOfTime(file.ctime_ns) < SecondOfTime(times_.first_arrival_ns());
   }
 
   NameCache& names_;
@@ -202,7 +197,6 @@ void AddFormerLog(const std::string& name, const LogFileFinder::Found& found,
     end = offset + entry.status->size;
     end_ns = entry.status->mtime_ns;
   }
-  log.late.insert(log.late.end(), found.late.begin(), found.late.end());
   if (!file.rotated && !(has_new_name && last != nullptr && times.is_set())) return;
 
   const bool is_known = last != nullptr && (has_new_name || last->kind() != v1::LostName::RENAMED);
@@ -211,7 +205,8 @@ void AddFormerLog(const std::string& name, const LogFileFinder::Found& found,
                    .end = is_known ? last->log_end() : end,
                    .may_be_longer = !is_known || last->may_be_longer(),
                    .after_ns = end_ns,
-                   .until_ns = is_known ? last->appended_ns() : 0};
+                   .until_ns = is_known ? last->appended_ns() : 0,
+                   .delay_seconds = is_known ? last->delay_seconds() : 0};
   if (gap.begin < gap.end || gap.may_be_longer) log.lost_ends.push_back(gap);
 }
 
@@ -224,7 +219,7 @@ uint64_t FirstLostSequence(const TimeRange& times) {
 
 bool OverlapsTimes(const LogGap& gap, const TimeRange& times) {
   return SecondOfTime(std::max(gap.after_ns, gap.until_ns)) >= SecondOfTime(times.since_ns) &&
-         (times.until_ns == 0 || SecondOfTime(gap.after_ns) <= SecondOfTime(times.until_ns - 1));
+         times.MayPrecedeEnd(gap.after_ns, gap.delay_seconds);
 }
 
 absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId directory,
@@ -268,11 +263,11 @@ absl::StatusOr<std::vector<LogFiles>> ListLogFiles(NameCache& names, InodeId dir
              .end = last->log_end(),
              .may_be_longer = last->may_be_longer(),
              .after_ns = std::min(lost.logs[queries[i].name][log], last->appended_ns()),
-             .until_ns = last->appended_ns()});
+             .until_ns = last->appended_ns(),
+             .delay_seconds = last->delay_seconds()});
       AddFormerLog(queries[i].name, former[next++], last, times, logs[i]);
     }
     for (auto& [offset, file] : own[i].files) logs[i].files.push_back(std::move(file));
-    logs[i].late.insert(logs[i].late.end(), own[i].late.begin(), own[i].late.end());
   }
   return logs;
 }
@@ -290,7 +285,10 @@ absl::StatusOr<std::set<std::string>> ListVacantNames(NameCache& names, InodeId 
 }
 
 std::optional<LogGap> GapBefore(const FileStatus& file, const FileStatus* previous) {
-  LogGap gap{.log = LogOf(file), .end = file.log_offset, .until_ns = file.log_time_ns};
+  LogGap gap{.log = LogOf(file),
+             .end = file.log_offset,
+             .until_ns = file.log_time_ns,
+             .delay_seconds = file.log_delay_seconds};
   // Reads do not change the atime, so it is the time of the rotation that has created the file.
   if (gap.until_ns == 0) gap.until_ns = std::min(file.atime_ns, file.ctime_ns);
   if (previous != nullptr) {
@@ -309,12 +307,7 @@ std::vector<LogGap> FindGaps(const LogFiles& log, const TimeRange& times) {
     if (const auto gap = GapBefore(file, std::exchange(previous, &file))) gaps.push_back(*gap);
   }
   gaps.insert(gaps.end(), log.lost_ends.begin(), log.lost_ends.end());
-  std::erase_if(gaps, [&](const LogGap& gap) {
-    const auto has_late_lines = [&gap](const LateRange& late) {
-      return late.log == gap.log && late.begin < gap.end && gap.begin < late.end;
-    };
-    return !OverlapsTimes(gap, times) && std::ranges::none_of(log.late, has_late_lines);
-  });
+  std::erase_if(gaps, [&](const LogGap& gap) { return !OverlapsTimes(gap, times); });
   return gaps;
 }
 

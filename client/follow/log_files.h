@@ -23,20 +23,12 @@ struct LogQuery {
   std::string name;          // if set, adds the former logs of this name
 };
 
-// Bytes of a log among which are lines that waited in a spool. Times are seconds since the epoch,
-// and both of their ends are included.
-struct LateRange {
-  InodeId log;
-  uint64_t begin = 0, end = 0;  // offsets in the log
-  uint64_t first_written = 0, last_written = 0, first_delivered = 0, last_delivered = 0;
-};
-
 // Bytes of a log that a reader cannot get.
 struct LogGap {
   InodeId log;                  // or a rotated file that a follower reads without its log
   uint64_t begin = 0, end = 0;  // offsets in the log
   bool may_be_longer = false;   // the log's final length is unknown; `end` may equal `begin`
-  uint64_t after_ns = 0, until_ns = 0;  // bounds of their append times; 0 if unknown
+  uint64_t after_ns = 0, until_ns = 0;  // bounds of their arrivals; 0 if unknown
   bool precedes_reader = false;         // the bytes were gone when the reader first started
   enum class Cause {
     kLostFile,
@@ -44,7 +36,8 @@ struct LogGap {
     kDeniedTarget,  // likewise, but the user may not follow it, so the log and bytes are unknown
     kForgotten,     // the master does not know which logs have lost a name before `until_ns`
   } cause = Cause::kLostFile;
-  uint64_t copied_bytes = 0;  // of these, the reader gets at least so many from compressed copies
+  uint64_t copied_bytes = 0;   // of these, the reader gets at least so many from compressed copies
+  uint32_t delay_seconds = 0;  // by which they may have been written before `after_ns`
 };
 
 struct PathGap {
@@ -57,7 +50,6 @@ struct LogFiles {
   // The current file is among them only if the log was rotated, and its size may be too low. Some
   // files may be outside the time range.
   std::vector<DirectoryEntry> files;
-  std::vector<LateRange> late;    // what was written in a time range that has an end
   std::vector<LogGap> lost_ends;  // of the former logs whose current file is gone
 };
 

@@ -21,7 +21,6 @@ class LogGrouper {
   struct Log {
     const SelectedFile* current = nullptr;  // null if only rotated files were selected
     std::map<Position, SelectedFile> files;
-    std::vector<LateRange> late;
     std::vector<LogGap> lost_ends;
   };
   static Position PositionOf(const FileStatus& file) { return {LogOf(file), file.log_offset}; }
@@ -55,10 +54,8 @@ std::vector<SelectedLog> LogGrouper::Run(const std::vector<SelectedFile>& files)
   std::map<InodeId, std::vector<const SelectedFile*>> by_directory;
   std::set<std::pair<InodeId, Log*>> asked;  // hard links can put a log into several directories
   for (const SelectedFile& file : files) {
-    // A rotated file needs only its late ranges.
-    Log& log = LogFor(file);
-    const bool is_needed = !file.status.rotated || (!log.current && options_.times.until_ns != 0);
-    if (file.directory && is_needed && asked.emplace(file.directory, &log).second)
+    if (file.directory && !file.status.rotated &&
+        asked.emplace(file.directory, &LogFor(file)).second)
       by_directory[file.directory].push_back(&file);
   }
   for (const auto& [directory, its_files] : by_directory)
@@ -68,11 +65,10 @@ std::vector<SelectedLog> LogGrouper::Run(const std::vector<SelectedFile>& files)
   std::vector<SelectedLog> result;
   for (const SelectedFile& file : files) {
     Log& log = LogFor(file);
-    std::ranges::sort(log.late, {}, &LateRange::begin);
     if (log.current == &file)
       result.push_back(Assemble(log));
     else if (log.current == nullptr && taken_.insert(file.status.inode).second)
-      result.push_back({.path = file.path, .files = {file}, .late = log.late, .current = file});
+      result.push_back({.path = file.path, .files = {file}, .current = file});
   }
   return result;
 }
@@ -82,15 +78,13 @@ absl::Status LogGrouper::ListInDirectory(InodeId directory,
   std::vector<LogQuery> queries, predecessors;
   for (const SelectedFile* file : files) {
     queries.push_back({.log = LogOf(file->status), .is_rotated = bool(file->status.log)});
-    if (!file->status.rotated) queries.back().name = LastComponent(file->entry_path);
+    queries.back().name = LastComponent(file->entry_path);
   }
   APPENDFS_ASSIGN_OR_RETURN(auto listed, ListLogFiles(names_, directory, queries, options_.times));
   for (size_t i = 0; i < queries.size(); ++i) {
     Log& log = LogFor(*files[i]);
-    log.late.insert(log.late.end(), listed[i].late.begin(), listed[i].late.end());
     log.lost_ends.insert(log.lost_ends.end(), listed[i].lost_ends.begin(),
                          listed[i].lost_ends.end());
-    if (log.current == nullptr) continue;
     for (const DirectoryEntry& entry : listed[i].files) AddListed(log, *files[i], entry);
     if (!queries[i].log) continue;
     // The first line of the range may have begun in a file that is older than the range.
@@ -148,7 +142,6 @@ SelectedLog LogGrouper::Assemble(Log& log) {
   const SelectedFile& current = *log.current;
   SelectedLog result{
       .path = current.path,
-      .late = log.late,
       .is_rotated = current.status.log || !current.status.inode || log.files.size() > 1,
       .current = current};
   for (auto& [position, file] : log.files) result.files.push_back(std::move(file));
@@ -160,7 +153,7 @@ SelectedLog LogGrouper::Assemble(Log& log) {
     return (logs_.contains(gap.log) && logs_.at(gap.log).current != nullptr) ||
            renamed_logs_.contains(gap.log);
   });
-  LogFiles listed{.late = log.late, .lost_ends = log.lost_ends};
+  LogFiles listed{.lost_ends = log.lost_ends};
   for (const SelectedFile& file : result.files) listed.files.push_back({.status = file.status});
   for (const LogGap& gap : FindGaps(listed, options_.times)) {
     // Without a time, the beginning of a log is its oldest file.

@@ -30,11 +30,22 @@ struct SelectedFile {
   std::shared_ptr<File> open;  // null unless it was opened when it was selected
   std::shared_ptr<FilePlanner> planner = {};  // if set, it may have searched the file
 
-  // Returns true if nothing was appended from the second of `since_ns` on. The mtime alone does not
-  // show that, because a copy or touch(1) sets it back.
+  // Returns true if the file has nothing that was written from `since_ns` on. The mtime alone does
+  // not show that, because a copy or touch(1) sets it back.
   bool IsUnchangedSince(uint64_t since_ns) const {
     return mtime_known &&
-           std::max(status.mtime_ns, status.ctime_ns) < since_ns - since_ns % 1'000'000'000;
+           std::max(status.mtime_ns, status.ctime_ns) < TimeRange{since_ns}.first_arrival_ns();
+  }
+  // Returns a time before which none of its bytes arrived. The atime is that of a successor's
+  // creation unless a user has set it, and `log_time_ns` may be from a wrong clock.
+  uint64_t FirstArrivalNs() const {
+    return status.log_offset == 0
+               ? 0
+               : std::min({status.atime_ns, status.mtime_ns, status.log_time_ns});
+  }
+  // Returns true if the file has nothing that was written before the end of the range.
+  bool IsAfter(const TimeRange& times) const {
+    return status.rotated && !times.MayPrecedeEnd(FirstArrivalNs(), status.delay_seconds);
   }
 };
 
@@ -42,7 +53,6 @@ struct SelectedFile {
 struct SelectedLog {
   std::string path;
   std::vector<SelectedFile> files;  // oldest first
-  std::vector<LateRange> late;      // ordered by their start
   bool is_rotated = false;          // `path` stands for a log that has had several files
   SelectedFile current = {};        // the one that was selected by `path`
   std::vector<LogGap> gaps = {};    // in the time range

@@ -74,6 +74,11 @@ absl::StatusOr<OffsetBounds> FileImpl::OffsetAtTime(uint64_t time_ns) {
   return TimeIndexReader(*state_->reader, Deadline()).OffsetAtTime(time_ns);
 }
 
+absl::StatusOr<TimedRanges> FileImpl::SelectByTime(uint64_t size, const FileStatus& status,
+                                                   const TimeRange& times, bool with_times) {
+  return TimeIndexReader(*state_->reader, Deadline()).SelectByTime(size, status, times, with_times);
+}
+
 absl::StatusOr<std::vector<AppendTime>> FileImpl::AppendTimes(FileOffset begin, FileOffset end) {
   return TimeIndexReader(*state_->reader, Deadline()).AppendTimes(begin.bytes(), end.bytes());
 }

@@ -6,12 +6,13 @@
 #include "client/impl/open_files.h"
 #include "client/meta/file_status.h"
 #include "client/queued_file.h"
+#include "client/read/time_range.h"
 #include "common/clock.h"
 
 namespace appendfs {
 
 // The File that users get: a thin wrapper around a FileState.
-class FileImpl final : public QueuedFile {
+class FileImpl final : public QueuedFile, public TimeSelector {
  public:
   struct Shared {
     const Clock& clock;
@@ -66,6 +67,8 @@ class FileImpl final : public QueuedFile {
   absl::StatusOr<bool> HasReplicaAt(FileOffset offset) override;
   absl::StatusOr<OffsetBounds> OffsetAtTime(uint64_t time_ns) override;
   absl::StatusOr<std::vector<AppendTime>> AppendTimes(FileOffset begin, FileOffset end) override;
+  absl::StatusOr<TimedRanges> SelectByTime(uint64_t size, const FileStatus& status,
+                                           const TimeRange& times, bool with_times) override;
 
  private:
   // Returns a callback that takes an offset in the log, and passes `done` the one in this file.

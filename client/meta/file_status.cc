@@ -48,6 +48,9 @@ FileStatus ToFileStatus(const v1::Entry& entry, const std::optional<TailLength>&
   status.log = InodeId(attributes.log_id());
   status.log_offset = attributes.log_offset();
   status.log_time_ns = attributes.log_time_ns();
+  status.delay_seconds = attributes.delay_seconds();
+  status.log_delay_seconds = attributes.log_delay_seconds();
+  status.delay_covers = attributes.rotated() ? UINT64_MAX : attributes.sealed_bytes();
   if (!tail) return status;
   status.size = std::max(status.size, entry.tail().base_offset() + tail->length);
   bool was_set = attributes.mtime_set_ns() != 0;

@@ -14,8 +14,7 @@ namespace appendfs {
 namespace {
 
 constexpr uint64_t kNanosPerSecond = 1'000'000'000;
-// Bounds the memory of a caller that reads the times of thousands of files in turns.
-constexpr uint32_t kSpansPerCall = 1024;
+constexpr uint32_t kSpansPerCall = 4096;  // about a block of stamps
 
 // Converts the spans of a response to file offsets, and cuts them off at `end`.
 std::vector<AppendTime> ToAppendTimes(const v1::TimeIndexResponse& response, uint64_t base_offset,
@@ -26,7 +25,9 @@ std::vector<AppendTime> ToAppendTimes(const v1::TimeIndexResponse& response, uin
   uint64_t at = base_offset + response.begin();
   for (int i = 0; i < count && at < end; ++i) {
     const uint64_t next = at + std::min(response.lengths(i), end - at);
-    spans.push_back({FileOffset(at), FileOffset(next), response.seconds(i), response.exact(i)});
+    spans.push_back(
+        ToAppendTime({at, next}, response.seconds(i), response.exact(i),
+                     i < response.written_ms_size() ? response.written_ms(i) : kNoStamp));
     at = next;
   }
   return spans;
@@ -34,24 +35,84 @@ std::vector<AppendTime> ToAppendTimes(const v1::TimeIndexResponse& response, uin
 
 }  // namespace
 
-absl::StatusOr<OffsetBounds> TimeIndexReader::OffsetAtTime(uint64_t time_ns) {
+absl::StatusOr<uint64_t> TimeIndexReader::FindFirstArrival(const TimeRange& times) {
+  const uint64_t second = times.first_arrival_ns() / kNanosPerSecond;
+  if (second == 0) return 0;
   const auto probe = [&](uint64_t offset) -> absl::StatusOr<TimeProbe> {
     APPENDFS_ASSIGN_OR_RETURN(const ChunkTimes chunk,
-                              Read({.offset = offset, .since_second = time_ns / kNanosPerSecond}));
+                              Read({.offset = offset, .since_second = second}));
     TimeProbe result{.begin = chunk.begin, .end = chunk.end};
     if (!chunk.spans.empty()) result.first = chunk.spans.front();
     return result;
   };
+  APPENDFS_ASSIGN_OR_RETURN(const auto found, SearchChunksByTime(size_, probe));
+  return found ? found->earliest.bytes() : size_;
+}
+
+absl::StatusOr<uint64_t> TimeIndexReader::SelectInChunk(uint64_t offset, v1::TimeQuery& query,
+                                                        TimedRanges& found) {
+  APPENDFS_ASSIGN_OR_RETURN(const ChunkTimes chunk, Read({.offset = offset,
+                                                          .from_offset = true,
+                                                          .limit = UINT32_MAX,
+                                                          .with_stamps = true,
+                                                          .selects = &query}));
+  const uint64_t next = std::min(chunk.end, chunk.begin + chunk.selection.end());
+  if (next <= offset)
+    return MakeError(v1::INPUT_OUTPUT, StrCat("the time index has no entry for offset ", offset));
+  found.Add(chunk.selection, chunk.begin, chunk.end);
+  if (next == chunk.end) query.set_after_second(chunk.selection.end_second());
+  return next;
+}
+
+absl::StatusOr<OffsetBounds> TimeIndexReader::OffsetAtTime(uint64_t time_ns) {
+  const TimeRange times{.since_ns = time_ns};
+  v1::TimeQuery query = times.ToQuery();
+  query.set_with_arrivals(false);
   // The bytes that are known to be committed often contain the answer. Searching them first makes
   // the call work while too few replicas are reachable to confirm the file's size.
   size_ = file_.known_size();
-  APPENDFS_ASSIGN_OR_RETURN(std::optional<OffsetBounds> found, SearchChunksByTime(size_, probe));
-  if (found && found->latest.bytes() < size_) return *found;
-  APPENDFS_ASSIGN_OR_RETURN(const uint64_t size, file_.Size(deadline_));
-  if (std::exchange(size_, size) != size) {
-    APPENDFS_ASSIGN_OR_RETURN(found, SearchChunksByTime(size_, probe));
+  for (bool is_confirmed = false;; is_confirmed = true) {
+    TimedRanges found;
+    APPENDFS_ASSIGN_OR_RETURN(uint64_t at, FindFirstArrival(times));
+    while (at < size_ && (found.ranges.empty() || found.inexact_end == at)) {
+      APPENDFS_ASSIGN_OR_RETURN(at, SelectInChunk(at, query, found));
+    }
+    const uint64_t earliest = found.ranges.empty() ? size_ : found.ranges.front().begin;
+    const OffsetBounds bounds{FileOffset(earliest),
+                              FileOffset(std::max(earliest, found.inexact_end))};
+    if (is_confirmed || bounds.latest.bytes() < size_) return bounds;
+    APPENDFS_ASSIGN_OR_RETURN(const uint64_t size, file_.Size(deadline_));
+    if (std::exchange(size_, size) == size) return bounds;
   }
-  return found.value_or(OffsetBounds{FileOffset(size_), FileOffset(size_)});
+}
+
+absl::StatusOr<TimedRanges> TimeIndexReader::SelectByTime(uint64_t size, const FileStatus& status,
+                                                          const TimeRange& times, bool with_times) {
+  size_ = size;
+  v1::TimeQuery query = times.ToQuery();
+  query.set_delay_seconds(status.delay_seconds);
+  TimedRanges found;
+  APPENDFS_ASSIGN_OR_RETURN(uint64_t at, FindFirstArrival(times));
+  const auto select_rest = [&] {
+    if (found.ranges.empty() || found.ranges.back().end != at) found.ranges.push_back({at});
+    at = found.ranges.back().end = size;
+  };
+  while (at < size) {
+    const absl::StatusOr<uint64_t> next = SelectInChunk(at, query, found);
+    APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
+    if (!next.ok()) {  // the reader then fails at this chunk, but after the lines before it
+      select_rest();
+      found.inexact_end = times.is_set() ? size : 0;
+      break;
+    }
+    at = *next;
+    if (!times.MayPrecedeEnd(query.after_second() * kNanosPerSecond, status.delay_seconds))
+      at = std::max(at, status.delay_covers);
+    else if (at < size && query.with_arrivals() && !with_times &&
+             query.after_second() >= query.since_ms() / 1000)
+      select_rest();
+  }
+  return found;
 }
 
 absl::StatusOr<std::vector<AppendTime>> TimeIndexReader::AppendTimes(uint64_t begin, uint64_t end) {
@@ -61,8 +122,9 @@ absl::StatusOr<std::vector<AppendTime>> TimeIndexReader::AppendTimes(uint64_t be
   }
   size_ = std::min(size_, end);
   if (begin >= size_) return std::vector<AppendTime>();
-  APPENDFS_ASSIGN_OR_RETURN(ChunkTimes chunk,
-                            Read({.offset = begin, .from_offset = true, .limit = kSpansPerCall}));
+  APPENDFS_ASSIGN_OR_RETURN(
+      ChunkTimes chunk,
+      Read({.offset = begin, .from_offset = true, .limit = kSpansPerCall, .with_stamps = true}));
   if (chunk.spans.empty() || chunk.spans.front().end.bytes() <= begin)
     return MakeError(v1::INPUT_OUTPUT, StrCat("the time index has no entry for offset ", begin));
   chunk.spans.front().begin = FileOffset(begin);
@@ -101,6 +163,8 @@ absl::StatusOr<TimeIndexReader::ChunkTimes> TimeIndexReader::ReadFromAnyReplica(
   request.set_known_length(piece.known_length);
   request.set_epoch(chunk.epoch());
   request.set_grant(chunk.grant());
+  if (query.with_stamps) request.set_stamps_end(times.end - times.begin);
+  if (query.selects != nullptr) *request.mutable_query() = *query.selects;
   absl::Status error = MakeError(
       v1::UNREACHABLE, StrCat("no intact replica of chunk=", chunk.handle(), " is reachable"));
   std::optional<ChunkTimes> inexact;
@@ -112,14 +176,22 @@ absl::StatusOr<TimeIndexReader::ChunkTimes> TimeIndexReader::ReadFromAnyReplica(
       continue;
     }
     times.spans = ToAppendTimes(*response, times.begin, times.end);
-    // Another replica may have the index that this one has lost with its sidecar.
-    if (!times.spans.empty() && !times.spans.front().exact) {
-      if (!inexact || times.spans.front().second < inexact->spans.front().second) inexact = times;
+    times.selection = response->selection();
+    // A selection, or "nothing is that recent", counts only from a replica that has all the bytes.
+    const bool is_valid =
+        !times.spans.empty() || times.begin + response->committed_length() >= times.end;
+    // Another replica may have the times that this one has lost.
+    const auto lost = std::ranges::find(times.spans, false, &AppendTime::exact);
+    if (lost != times.spans.begin()) times.spans.erase(lost, times.spans.end());
+    const bool lacks_times =
+        times.selection.lacks_times() || (!times.spans.empty() && !times.spans.front().exact);
+    if (is_valid && !lacks_times) return times;
+    if (is_valid) {
+      if (!inexact || (!times.spans.empty() && !inexact->spans.empty() &&
+                       times.spans.front().second < inexact->spans.front().second))
+        inexact = times;
       continue;
     }
-    // "Nothing is that recent" counts only if it comes from a replica that has all the bytes.
-    if (!times.spans.empty() || times.begin + response->committed_length() >= times.end)
-      return times;
     error = MakeError(v1::NOT_READY,
                       StrCat("chunk=", chunk.handle(), " is incomplete on ", replica.address()));
   }

@@ -13,17 +13,20 @@ constexpr size_t kMaxTimedLineBytes = 256 << 20;
 
 }  // namespace
 
-TimedLineReader::TimedLineReader(std::shared_ptr<File> file, ByteRange range, uint64_t read_bytes)
+TimedLineReader::TimedLineReader(std::shared_ptr<File> file, ByteRange range, uint64_t read_bytes,
+                                 LineTimes times)
     : file_(std::move(file)),
       end_(range.end),
       read_bytes_(read_bytes),
-      buffer_offset_(range.begin) {}
+      buffer_offset_(range.begin),
+      times_(std::move(times)) {}
 
 absl::StatusOr<bool> TimedLineReader::Next() {
   begin_ += std::exchange(length_, 0);
   if (offset() >= end_) return false;
   APPENDFS_RETURN_IF_ERROR(FindLineEnd());
-  APPENDFS_ASSIGN_OR_RETURN(time_, times_.At(*file_, offset() + length_ - 1, end_));
+  APPENDFS_ASSIGN_OR_RETURN(
+      time_, times_.At(*file_, offset() + length_ - 1, buffer_offset_ + buffer_.size()));
   return true;
 }
 
@@ -48,18 +51,22 @@ absl::Status TimedLineReader::FindLineEnd() {
   }
 }
 
-absl::StatusOr<AppendTime> AppendTimeCursor::At(File& file, uint64_t offset, uint64_t end) {
-  while (!spans_.empty() && spans_.front().end.bytes() <= offset) spans_.pop_front();
-  if (!spans_.empty()) return spans_.front();
-  const FileOffset first(offset), last(std::max(end, offset + 1));
-  const absl::StatusOr<std::vector<AppendTime>> spans = file.AppendTimes(first, last);
-  if (HasReason(spans.status(), v1::NOT_SUPPORTED))
-    return spans_.emplace_back(
-        AppendTime{first, last, AppendTime::kUnknownSecond, /*exact=*/false});
-  APPENDFS_RETURN_IF_ERROR(spans.status());
-  if (spans->empty()) return MakeError(v1::INPUT_OUTPUT, "unexpected end of file");
-  spans_.assign(spans->begin(), spans->end());
-  return spans_.front();
+absl::StatusOr<AppendTime> LineTimes::At(File& file, uint64_t offset, uint64_t end) {
+  while (next_ < spans_.size() && spans_[next_].end.bytes() <= offset) ++next_;
+  if (next_ == spans_.size()) {
+    end = std::max(end, offset + 1);
+    auto spans = file.AppendTimes(FileOffset(offset), FileOffset(end));
+    if (HasReason(spans.status(), v1::NOT_SUPPORTED))
+      spans = std::vector{
+          ToAppendTime({offset, end}, AppendTime::kUnknownSecond, /*exact=*/false, kNoStamp)};
+    APPENDFS_RETURN_IF_ERROR(spans.status());
+    if (spans->empty()) return MakeError(v1::INPUT_OUTPUT, "unexpected end of file");
+    spans_ = *std::move(spans);
+    next_ = 0;
+  }
+  AppendTime time = spans_[next_];
+  if (copy_mtime_ns_ != 0) time.written_ms = copy_mtime_ns_ / 1'000'000;
+  return time;
 }
 
 }  // namespace appendfs

@@ -1,27 +1,34 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "client/appendfs.h"
 #include "client/read/time_range.h"
 
 namespace appendfs {
 
-// Looks up the append times of increasing offsets in one file, a page of its time index at a time.
-class AppendTimeCursor {
+// Gives the lines of one file their times, for all readers of logs. It looks up increasing offsets,
+// a page of the time index at a time.
+class LineTimes {
  public:
-  // Returns the span with the byte at `offset`. The caller may ask for offsets up to `end` next.
+  // `copy_mtime_ns` is as in TimedRanges.
+  explicit LineTimes(uint64_t copy_mtime_ns = 0) : copy_mtime_ns_(copy_mtime_ns) {}
+
+  // Returns the time of the line whose last byte is at `offset`. The caller may ask for offsets up
+  // to `end` next.
   absl::StatusOr<AppendTime> At(File& file, uint64_t offset, uint64_t end);
 
  private:
-  std::deque<AppendTime> spans_;
+  uint64_t copy_mtime_ns_;
+  std::vector<AppendTime> spans_;
+  size_t next_ = 0;  // the spans before it end before the last offset
 };
 
-// Lines of a file, each with the second in which its last byte was appended.
+// Lines of a file, each with its time.
 class TimedLines {
  public:
   virtual ~TimedLines() = default;
@@ -30,7 +37,6 @@ class TimedLines {
   // Returns the current line with its newline, which only the last line may lack.
   virtual std::string_view line() const = 0;
   virtual uint64_t offset() const = 0;
-  // Returns the span of the time index that has the current line's last byte.
   virtual const AppendTime& time() const = 0;
 };
 
@@ -38,7 +44,8 @@ class TimedLines {
 class TimedLineReader final : public TimedLines {
  public:
   // The reader buffers about `read_bytes`, and more only for a longer line.
-  TimedLineReader(std::shared_ptr<File> file, ByteRange range, uint64_t read_bytes);
+  TimedLineReader(std::shared_ptr<File> file, ByteRange range, uint64_t read_bytes,
+                  LineTimes times);
 
   // Errors: those of File::Read, and TOO_LARGE for a line above 256 MiB.
   absl::StatusOr<bool> Next() override;
@@ -57,7 +64,7 @@ class TimedLineReader final : public TimedLines {
   std::string buffer_;
   uint64_t buffer_offset_;         // file offset of the buffer's first byte
   size_t begin_ = 0, length_ = 0;  // the current line within the buffer
-  AppendTimeCursor times_;
+  LineTimes times_;
   AppendTime time_;
 };
 

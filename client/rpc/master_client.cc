@@ -10,6 +10,7 @@
 #include "client/rpc/client_identity.h"
 #include "client/rpc/leader_connection.h"
 #include "client/rpc/retry_error_selector.h"
+#include "common/agreed_clock.h"
 #include "common/interruption.h"
 #include "common/link/call_link.h"
 #include "common/os/boot_clock.h"
@@ -118,6 +119,18 @@ class LinkMasterClient final : public MasterClient {
   void Adopt(const v1::OpenSessionResponse& session) override {
     cluster_->AddSaved({session.masters().begin(), session.masters().end()});
     Learn(session);
+    Agree(session.boot_time_ns());
+  }
+  std::optional<uint64_t> ClusterNanos() const override {
+    if (!cluster_clock_.has_agreed()) return std::nullopt;
+    const Duration now = boot_clock_.Monotonic();
+    const uint64_t agreed = cluster_clock_.WallNanosAt(now), own = boot_clock_.WallNanos();
+    const auto is_near = [own](uint64_t time) {
+      return std::chrono::abs(Duration(static_cast<int64_t>(own - time))) <= AgreedClock::kMaxSkew;
+    };
+    // If this host's clock has jumped away, only the next response tells whether the cluster's has.
+    if (!is_near(agreed) && !is_near(own_boot_ns_ + now.count())) return std::nullopt;
+    return agreed;
   }
   void ExpectCluster(const std::string& cluster_uuid) override {
     connection_->OnCluster(cluster_uuid);
@@ -138,6 +151,20 @@ class LinkMasterClient final : public MasterClient {
   }
   template <class Response>
   void Learn(const Response&) {}
+
+  // The master has read its clock between `sent` and now. The time changes as little as that
+  // allows, so a slow response does not disturb it. Returns the cluster's time at the boot.
+  uint64_t LearnTime(uint64_t time_ns, Duration sent) {
+    const Duration now = boot_clock_.Monotonic();
+    const uint64_t boot_ns = std::clamp<uint64_t>(cluster_clock_.WallNanosAt(now) - now.count(),
+                                                  time_ns - now.count(), time_ns - sent.count());
+    Agree(boot_ns);
+    return boot_ns;
+  }
+  void Agree(uint64_t boot_ns) {
+    own_boot_ns_ = boot_clock_.WallNanos() - boot_clock_.Monotonic().count();
+    cluster_clock_.Agree(boot_ns);
+  }
 
   // Passes the security state in a response, or a denial of access, to the ClientIdentity. Other
   // calls than those of the session may also be denied for a file's mode.
@@ -246,6 +273,7 @@ class LinkMasterClient final : public MasterClient {
       if constexpr (MutationRequest<Request>) call.set_incarnation(meant_for);
       const Duration now = clock_.Monotonic();
       const Duration timeout = std::clamp<Duration>(deadline - now, kMinAttempt, kAttempt);
+      const Duration sent = boot_clock_.Monotonic();
       Result<Answer> answer = SendAndWait(route, std::move(call), now + timeout);
       if (answer.ok()) {
         ResponseOf<Request>& response = *((*answer).*Rpc::kAnswerField)();
@@ -253,6 +281,11 @@ class LinkMasterClient final : public MasterClient {
           const AddressList masters(response.masters().begin(), response.masters().end());
           // A standalone master lists none.
           cluster_->SetMasters(masters.empty() ? AddressList{route.link->address()} : masters);
+        }
+        if constexpr (requires { response.time_ns(); }) {
+          [[maybe_unused]] const uint64_t boot_ns =
+              response.time_ns() == 0 ? 0 : LearnTime(response.time_ns(), sent);
+          if constexpr (requires { response.boot_time_ns(); }) response.set_boot_time_ns(boot_ns);
         }
         Learn(response);
         return std::move(response);
@@ -285,6 +318,9 @@ class LinkMasterClient final : public MasterClient {
   }
 
   const Clock& clock_;
+  const BootClock boot_clock_{};  // it continues during a suspend
+  AgreedClock cluster_clock_{boot_clock_};
+  std::atomic<uint64_t> own_boot_ns_ = 0;  // by this host's clock, when the master told the time
   ClientIdentity* const identity_;
   const std::shared_ptr<KnownCluster> cluster_;
   const std::shared_ptr<LeaderConnection> connection_;

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -66,6 +67,10 @@ class MasterClient {
   // Opens new connections and retries the calls in flight. Used after the client's identity has
   // changed.
   virtual void Reconnect() {}
+
+  // Returns the cluster's time in nanoseconds, which is this host's unless that is wrong. It is
+  // unknown until a master has told it.
+  virtual std::optional<uint64_t> ClusterNanos() const { return std::nullopt; }
 
   // Continues a session that another process has opened and received this response for.
   virtual void Adopt(const v1::OpenSessionResponse&) {}

@@ -31,25 +31,16 @@ v1::SearchRequest MakeSearchRequest(const LineSearch& search, const ServerFilter
 }
 
 ChunkSearch::ChunkSearch(Client& client, File& file, SearchLoad& load, const LineSearch& search,
-                         const std::optional<ServerFilter>& filter, v1::Chunk chunk,
-                         ByteRange range)
+                         const ServerFilter& filter, v1::Chunk chunk, ByteRange range)
     : client_(client),
       file_(file),
       load_(load),
       chunk_(std::move(chunk)),
       end_(range.end),
-      has_filter_(filter.has_value()),
-      at_(range.begin) {
-  if (filter) {
-    request_ = MakeSearchRequest(search, *filter);
-  } else {
-    // Only the server knows the chunk's age. The empty pattern ends its search at the first line.
-    request_.set_only_count(true);
-    request_.set_limit(1);
-  }
+      at_(range.begin),
+      request_(MakeSearchRequest(search, filter)) {
   request_.set_handle(chunk_.handle());
   request_.set_grant(chunk_.grant());
-  if (!range.exact) request_.set_since_ns(search.since_ns);
   if (chunk_.state() == v1::SEALED) return;
   request_.set_known_length(end_ - chunk_.base_offset());
   request_.set_epoch(chunk_.epoch());
@@ -58,19 +49,14 @@ ChunkSearch::ChunkSearch(Client& client, File& file, SearchLoad& load, const Lin
 absl::StatusOr<SearchedPart> ChunkSearch::Next() {
   SearchedPart part;
   part.offset = at_;
-  while (asks_servers_) {
+  while (true) {
     const std::string address = load_.Begin(chunk_, failed_);
     if (address.empty()) break;
     const absl::Status searched = SearchAt(address, part);
     // An interruption does not count as a failure of the server.
     const absl::Status interrupted = InterruptionStatus();
     load_.End(address, !searched.ok() && interrupted.ok());
-    if (searched.ok() && (has_filter_ || part.answer.too_old())) return part;
-    if (searched.ok()) {
-      asks_servers_ = false;
-      at_ = part.offset;
-      break;
-    }
+    if (searched.ok()) return part;
     APPENDFS_RETURN_IF_ERROR(interrupted);
     failed_.insert(address);
   }

@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <set>
 #include <string>
 
@@ -30,11 +29,9 @@ v1::SearchRequest MakeSearchRequest(const LineSearch& search, const ServerFilter
 // instead. Used by one thread at a time.
 class ChunkSearch {
  public:
-  // Searches the file offsets in `range`. If that is not exact, the server skips a chunk that is
-  // older than `search.since_ns`. A chunk without replicas is read instead of searched. So is any
-  // chunk if there is no `filter`, after a server has confirmed that it is recent enough.
+  // Searches the file offsets in `range`. A chunk without replicas is read instead.
   ChunkSearch(Client& client, File& file, SearchLoad& load, const LineSearch& search,
-              const std::optional<ServerFilter>& filter, v1::Chunk chunk, ByteRange range);
+              const ServerFilter& filter, v1::Chunk chunk, ByteRange range);
 
   bool done() const { return at_ >= end_; }
   // Returns the next part. Blocks no longer than File::Read does.
@@ -49,8 +46,6 @@ class ChunkSearch {
   SearchLoad& load_;
   const v1::Chunk chunk_;
   const uint64_t end_;
-  const bool has_filter_;
-  bool asks_servers_ = true;
   uint64_t at_;  // file offset up to which the chunk has been searched
   v1::SearchRequest request_;
   std::set<std::string> failed_;

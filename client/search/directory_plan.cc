@@ -48,8 +48,7 @@ absl::Status DirectoryPlan::Fetch(const std::vector<FollowTarget>& targets) {
   request_.set_skips_rotated(!needs_rotated);
   if (options_.logs) {
     request_.set_with_logs(true);
-    request_.set_since_ns(options_.logs->since_ns);
-    request_.set_until_ns(options_.logs->until_ns);
+    request_.set_since_ns(options_.logs->first_arrival_ns());
     request_.set_from_sequence(FirstLostSequence(*options_.logs));
   }
   // Two directories may have been inside each other, one after the other.
@@ -226,11 +225,10 @@ std::optional<v1::ListLogsResponse::Log> DirectoryPlan::FindLog(
     return std::nullopt;
   const v1::ListLogsResponse::Log& log = directory.plan.logs().logs(planned->second.index);
   if (query.name() == planned->second.name && query.from_offset() == 0 &&
-      request.since_ns() == request_.since_ns() && request.until_ns() == request_.until_ns())
+      request.since_ns() == request_.since_ns())
     return log;
   // The caller looks for the file before those.
-  if (!query.name().empty() || request.since_ns() != 0 || request.until_ns() != 0 ||
-      log.files().empty() ||
+  if (!query.name().empty() || request.since_ns() != 0 || log.files().empty() ||
       query.from_offset() + 1 != log.files().rbegin()->entry().attributes().log_offset())
     return std::nullopt;
   v1::ListLogsResponse::Log more;

@@ -29,6 +29,10 @@ void OrderReplicas(v1::Chunk& chunk) {
   std::rotate(replicas.pointer_begin(), replicas.pointer_begin() + first, replicas.pointer_end());
 }
 
+uint64_t HeldBytes(const ScannedFile::Chunk& chunk) {
+  return chunk.payload.size() + 4 * sizeof(uint64_t) * chunk.answer.span_begins_size();
+}
+
 bool IsValid(const v1::ScanResponse::Item& answer, uint64_t length, std::string_view payload) {
   const v1::SearchResponse& found = answer.found();
   return !answer.has_failed() && answer.begin() <= answer.end() && answer.end() <= length &&
@@ -37,7 +41,8 @@ bool IsValid(const v1::ScanResponse::Item& answer, uint64_t length, std::string_
          payload.size() <= answer.end() - answer.begin() && Crc32c(payload) == found.crc32c() &&
          uint64_t{found.head()} + found.tail() <= payload.size() &&
          answer.span_lengths_size() == answer.span_begins_size() &&
-         answer.span_seconds_size() == answer.span_begins_size();
+         answer.span_seconds_size() == answer.span_begins_size() &&
+         answer.span_written_ms_size() == answer.span_begins_size();
 }
 
 }  // namespace
@@ -98,8 +103,8 @@ void FilePlanner::AddPlan(size_t index, v1::FilePlan& plan, FileStatus status) {
   const bool is_whole = item.input.max_size.value_or(status.size) == status.size;
   if (item.input.max_size > status.size) return;
   status.size = item.input.max_size.value_or(status.size);
-  ScannedFile file{status, plan.is_final() && is_whole, request_.as_text(), request_.since_second(),
-                   request_.until_second()};
+  ScannedFile file{status, plan.is_final() && is_whole, request_.as_text()};
+  if (request_.has_times()) file.times = request_.times();
   uint64_t end = 0;
   for (v1::Chunk& chunk : *plan.mutable_chunks()) {
     if (end == status.size) break;
@@ -114,7 +119,7 @@ void FilePlanner::AddPlan(size_t index, v1::FilePlan& plan, FileStatus status) {
   }
   if (end != status.size) return;
   item.scanned.reset(new ScannedFile(std::move(file)), [held = held_bytes_](ScannedFile* done) {
-    for (const ScannedFile::Chunk& chunk : done->chunks) *held -= chunk.payload.size();
+    for (const ScannedFile::Chunk& chunk : done->chunks) *held -= HeldBytes(chunk);
     delete done;
   });
   item.unscanned = item.chunks.size();
@@ -148,6 +153,7 @@ void FilePlanner::AddToRequest(ChunkKey key, v1::ScanRequest& request) const {
   added.set_max_range(request_.as_text() ? text_bytes_ - std::min(text_bytes_, later_bytes)
                                          : kMaxSearchedBytes / item.chunks.size());
   added.set_begins_file(key.second == 0);
+  added.set_delay_seconds(item.scanned->status.delay_seconds);
 }
 
 absl::Status FilePlanner::ScanFrom(size_t first) {
@@ -208,7 +214,7 @@ void FilePlanner::TakeResponse(SearchQueries::Scan& scan, const std::vector<Chun
     }
     chunk.answer = std::move(answer);
     chunk.payload = Buffer::From(std::string(payload));  // a slice would keep the whole response
-    *held_bytes_ += payload.size();
+    *held_bytes_ += HeldBytes(chunk);
     --item.unscanned;
   }
 }

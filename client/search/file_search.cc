@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/cleanup/cleanup.h"
+#include "client/search/buffered_file.h"
 #include "client/search/chunk_search.h"
 #include "client/search/decompressor.h"
 #include "client/search/excluding_matcher.h"
@@ -17,6 +18,7 @@
 #include "client/search/planned_file.h"
 #include "client/search/requiring_matcher.h"
 #include "common/interruption.h"
+#include "common/utf8.h"
 
 namespace appendfs {
 namespace {
@@ -36,18 +38,44 @@ std::optional<ServerFilter> FilterFor(const LineSearch& search, const LineMatche
   return filter;
 }
 
-// Returns the bytes that decide the file's format, or none if it is known to be plain text.
+// Compressed or encrypted bytes are not UTF-8, and a tenth of them are control characters. Text in
+// a legacy encoding has none of those, and UTF-8 with a stray one is still text.
+bool IsBinary(std::string_view first_bytes) {
+  size_t controls = 0, invalid = 0;
+  // The last character may be cut off.
+  for (size_t at = 0; at + 3 < first_bytes.size();) {
+    const DecodedChar next = DecodeUtf8(first_bytes.substr(at));
+    invalid += next.length == 0 ? 1 : 0;
+    const bool is_space = next.value >= '\a' && next.value <= '\r';
+    controls += next.length == 1 && next.value < ' ' && !is_space && next.value != '\x1b' ? 1 : 0;
+    at += std::max<size_t>(next.length, 1);
+  }
+  return controls > 0 && invalid > first_bytes.size() / 8;
+}
+
+FileFormat FormatOf(std::string_view first_bytes) {
+  if (Decompressor::For(first_bytes) != nullptr) return FileFormat::kEncoded;
+  return IsBinary(first_bytes) ? FileFormat::kBinary : FileFormat::kText;
+}
+
+// Returns the bytes that decide the file's format, or none if it is known to be text.
 absl::StatusOr<Buffer> ReadFirstBytes(File& file, uint64_t size) {
   const auto* const known = dynamic_cast<const KnownText*>(&file);
-  if (size == 0 || (known != nullptr && known->IsPlainText())) return Buffer();
+  const auto first_bytes = known == nullptr ? std::nullopt : known->FirstBytes();
+  if (size == 0 || (first_bytes && FormatOf(*first_bytes) == FileFormat::kText)) return Buffer();
   return file.Read(FileOffset(0), std::min(size, Decompressor::kMagicBytes));
 }
 
 }  // namespace
 
-absl::StatusOr<bool> IsEncoded(File& file, uint64_t size) {
+absl::StatusOr<FileFormat> FindFormat(File& file, uint64_t size) {
   APPENDFS_ASSIGN_OR_RETURN(const Buffer bytes, ReadFirstBytes(file, size));
-  return Decompressor::For(bytes.view()) != nullptr;
+  return FormatOf(bytes.view());
+}
+
+absl::StatusOr<bool> IsEncoded(File& file, uint64_t size) {
+  APPENDFS_ASSIGN_OR_RETURN(const FileFormat format, FindFormat(file, size));
+  return format == FileFormat::kEncoded;
 }
 
 FileSearch::FileSearch(Client& client, LineSearch search, CompiledPatterns patterns,
@@ -88,41 +116,20 @@ std::unique_ptr<FileSearch> FileSearch::WithSince(uint64_t since_ns, bool counts
 }
 
 v1::ScanRequest FileSearch::MakeScanRequest(bool with_times, bool as_text) const {
-  constexpr uint64_t kSecond = 1'000'000'000;
   v1::ScanRequest request;
   request.set_as_text(as_text || !filter_);
   if (!request.as_text()) *request.mutable_search() = MakeSearchRequest(search_, *filter_);
-  request.set_with_times(with_times || search_.since_ns != 0 || search_.until_ns != 0);
-  request.set_since_second(search_.since_ns / kSecond);
-  request.set_until_second((search_.until_ns + kSecond - 1) / kSecond);
+  if (const TimeRange times{search_.since_ns, search_.until_ns}; with_times || times.is_set())
+    *request.mutable_times() = times.ToQuery();
   return request;
 }
 
 absl::StatusOr<uint64_t> FileSearch::Run(File& file, uint64_t size, LineListener& listener) {
-  APPENDFS_ASSIGN_OR_RETURN(ByteRange range,
-                            FindRecordRange(file, size, {search_.since_ns, search_.until_ns}));
-  if (range.begin == size) return 0;
+  if (size == 0) return 0;
   APPENDFS_ASSIGN_OR_RETURN(Buffer begin, ReadFirstBytes(file, size));
   const std::unique_ptr<Decompressor> decompressor = Decompressor::For(begin.view());
-  // The lines of a compressed copy are older than its bytes.
-  if (range.begin == range.end && !decompressor) return 0;
-  const bool is_whole = range.begin == 0 && range.end == size;
-  if (decompressor) {
-    range = {0, size, range.exact && is_whole && search_.since_ns == 0};
-    if (!range.exact) {
-      // gzip and the others keep the original's mtime, which no line is newer than.
-      APPENDFS_ASSIGN_OR_RETURN(const FileStatus status, file.Stat());
-      constexpr uint64_t kSecond = 1'000'000'000;
-      if (status.mtime_ns / kSecond < search_.since_ns / kSecond) return 0;
-      range.exact = search_.since_ns == 0 && status.mtime_ns < search_.until_ns;
-    }
-    listener.OnEncoded();
-  } else if (!is_whole) {
-    APPENDFS_ASSIGN_OR_RETURN(range, AlignToLines(file, size, range));
-    begin = Buffer();
-  }
-  if (!range.exact) listener.OnInexactTimes();
-  return RunRange(file, range, std::move(begin), decompressor.get(), listener);
+  if (!decompressor && IsBinary(begin.view())) listener.OnBinary();
+  return RunRange(file, {0, size}, std::move(begin), decompressor.get(), listener);
 }
 
 absl::StatusOr<uint64_t> FileSearch::RunRange(File& file, ByteRange range, Buffer begin,
@@ -150,8 +157,8 @@ absl::Status FileSearch::Continue(File& file, ByteRange range, LineJoiner& joine
 bool FileSearch::UsesServers(const File& file, ByteRange range) const {
   const auto* const planned = dynamic_cast<const PlannedFile*>(&file);
   if (planned != nullptr && planned->HasSearched(range)) return true;
-  return range.end - range.begin > max_read_bytes_ &&
-         (filter_ || (search_.since_ns > 0 && !range.exact));
+  return filter_ && range.end - range.begin > max_read_bytes_ &&
+         dynamic_cast<const BufferedFile*>(&file) == nullptr;
 }
 
 absl::Status FileSearch::SearchHere(File& file, ByteRange range, Buffer begin,
@@ -211,8 +218,7 @@ absl::StatusOr<uint64_t> FileSearch::SearchPage(File& file, ByteRange range, Par
   uint64_t known = range.begin;  // the searches so far cover the range up to this offset
   const auto add = [&](const v1::Chunk& chunk, uint64_t end) {
     if (end <= known) return;
-    searches.emplace_back(client_, file, *load_, search_, filter_, chunk,
-                          ByteRange{known, end, range.exact});
+    searches.emplace_back(client_, file, *load_, search_, *filter_, chunk, ByteRange{known, end});
     known = end;
   };
   for (size_t i = 0; i < chunks.size() && known < range.end && chunks[i].base_offset() <= known;

@@ -18,7 +18,13 @@ class LineJoiner;
 class PartJoiner;
 class Decompressor;
 
-// Returns true if the first bytes of a file of `size` bytes show that it needs a Decompressor.
+enum class FileFormat {
+  kText,
+  kEncoded,  // it needs a Decompressor
+  kBinary,   // in no known format, and searched like text
+};
+// Return the format that the first bytes of a file of `size` bytes show.
+absl::StatusOr<FileFormat> FindFormat(File& file, uint64_t size);
 absl::StatusOr<bool> IsEncoded(File& file, uint64_t size);
 
 // Finds matching lines in files. Chunkservers search their own chunks, and lines that cross chunk
@@ -32,11 +38,12 @@ class FileSearch {
   static absl::StatusOr<std::unique_ptr<FileSearch>> Create(Client& client, LineSearch search,
                                                             uint64_t max_read_bytes = 0);
 
-  // Searches the first `size` bytes of a file, and returns the number of lines found. The listener
-  // is called on this thread.
+  // Searches the first `size` bytes of a file, whatever their times, and returns the number of
+  // lines found. The listener is called on this thread. The offsets in a compressed file count its
+  // text.
   absl::StatusOr<uint64_t> Run(File& file, uint64_t size, LineListener& listener);
 
-  // Like Run, for a range of whole lines of plain text. Ignores the search's time range.
+  // Like Run, for a range of whole lines of plain text.
   absl::StatusOr<uint64_t> RunLines(File& file, ByteRange range, LineListener& listener) {
     return RunRange(file, range, Buffer(), /*decompressor=*/nullptr, listener);
   }

@@ -19,15 +19,12 @@ class PartJoiner {
   absl::Status OnPart(const SearchedPart& part);
 
  private:
-  // Reads from the start of the line to `offset`. The result is empty if a line starts there.
-  absl::StatusOr<std::string> ReadBack(uint64_t offset);
   // Reads from `offset` to the end of the line, including the newline.
   absl::StatusOr<std::string> ReadOn(uint64_t offset);
 
   File& file_;
   const uint64_t size_;
   LineJoiner& lines_;
-  bool is_begin_unknown_ = false;  // the current line started in a skipped part
 };
 
 }  // namespace appendfs

@@ -47,12 +47,13 @@ absl::StatusOr<FileStatus> PlannedFile::Stat() {
   return file->Stat();
 }
 
-bool PlannedFile::IsPlainText() const {
-  if (scanned_->chunks.empty()) return !grows_;
+std::optional<std::string_view> PlannedFile::FirstBytes() const {
+  if (scanned_->chunks.empty()) return std::nullopt;
   // A signature may continue in later bytes.
   const ScannedFile::Chunk& first = scanned_->chunks.front();
-  return (first.length >= Decompressor::kMagicBytes || (first.length == size() && !grows_)) &&
-         Decompressor::For(first.answer.first_bytes()) == nullptr;
+  if (first.length < Decompressor::kMagicBytes && (first.length != size() || grows_))
+    return std::nullopt;
+  return first.answer.first_bytes();
 }
 
 bool PlannedFile::StartsLine(uint64_t offset) const {
@@ -78,22 +79,24 @@ absl::StatusOr<Buffer> PlannedFile::Read(FileOffset offset, uint64_t length) {
   return file->Read(offset, length);
 }
 
-std::optional<uint64_t> PlannedFile::FindOffsetAt(uint64_t second) const {
-  for (const auto& [base, length, answer, payload] : scanned_->chunks) {
-    if (answer.span_seconds().empty()) return std::nullopt;
-    if (*answer.span_seconds().rbegin() < second) continue;
-    if (answer.span_seconds(0) >= second) return base;
-    if (second == scanned_->since_second) return base + answer.begin();
-    return second == scanned_->until_second ? std::optional(base + answer.end()) : std::nullopt;
+absl::StatusOr<TimedRanges> PlannedFile::SelectByTime(uint64_t bytes, const FileStatus& status,
+                                                      const TimeRange& times, bool with_times) {
+  const v1::TimeQuery query = times.ToQuery();
+  const auto is_complete = [](const ScannedFile::Chunk& chunk) {
+    return chunk.answer.selection().end() == chunk.length;
+  };
+  if (bytes <= size() && scanned_->times && scanned_->times->since_ms() == query.since_ms() &&
+      scanned_->times->until_ms() == query.until_ms() &&
+      std::ranges::all_of(scanned_->chunks, is_complete)) {
+    TimedRanges found;
+    for (const ScannedFile::Chunk& chunk : scanned_->chunks)
+      found.Add(chunk.answer.selection(), chunk.base, std::min(bytes, chunk.base + chunk.length));
+    return found;
   }
-  return grows_ ? std::nullopt : std::optional(size());
-}
-
-absl::StatusOr<OffsetBounds> PlannedFile::OffsetAtTime(uint64_t time_ns) {
-  if (const std::optional<uint64_t> offset = FindOffsetAt(time_ns / 1'000'000'000))
-    return OffsetBounds{FileOffset(*offset), FileOffset(*offset)};
   APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<File> file, Open());
-  return file->OffsetAtTime(time_ns);
+  if (auto* const selector = dynamic_cast<TimeSelector*>(file.get()))
+    return selector->SelectByTime(bytes, status, times, with_times);
+  return MakeError(v1::NOT_SUPPORTED, "this file has no time index");
 }
 
 absl::StatusOr<std::vector<AppendTime>> PlannedFile::AppendTimes(FileOffset begin, FileOffset end) {
@@ -104,10 +107,11 @@ absl::StatusOr<std::vector<AppendTime>> PlannedFile::AppendTimes(FileOffset begi
     const auto& begins = answer.span_begins();
     const auto span = static_cast<int>(
         std::ranges::upper_bound(begins, begin.bytes() - chunk->base) - begins.begin() - 1);
-    const FileOffset span_end(span < 0 ? 0
-                                       : chunk->base + begins[span] + answer.span_lengths(span));
-    if (begin < span_end)
-      return std::vector<AppendTime>{{begin, std::min(end, span_end), answer.span_seconds(span)}};
+    const uint64_t span_end = span < 0 ? 0 : chunk->base + begins[span] + answer.span_lengths(span);
+    if (begin.bytes() < span_end)
+      return std::vector{ToAppendTime({begin.bytes(), std::min(end.bytes(), span_end)},
+                                      answer.span_seconds(span), /*exact=*/true,
+                                      answer.span_written_ms(span))};
   }
   APPENDFS_ASSIGN_OR_RETURN(const std::shared_ptr<File> file, Open());
   return file->AppendTimes(begin, end);

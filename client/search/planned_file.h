@@ -11,7 +11,9 @@
 #include "absl/synchronization/mutex.h"
 #include "client/appendfs.h"
 #include "client/read/known_text.h"
+#include "client/read/time_range.h"
 #include "client/search/chunk_search.h"
+#include "client/search/read_only_file.h"
 
 namespace appendfs {
 
@@ -24,15 +26,15 @@ struct ScannedFile {
   };
   FileStatus status;
   bool is_final = false;
-  bool is_text = false;                         // as ScanRequest.as_text
-  uint64_t since_second = 0, until_second = 0;  // likewise
-  std::vector<Chunk> chunks = {};               // not empty, and without gaps up to the size
+  bool is_text = false;                               // as ScanRequest.as_text
+  std::optional<v1::TimeQuery> times = std::nullopt;  // likewise
+  std::vector<Chunk> chunks = {};                     // not empty, and without gaps up to the size
 };
 
 // A file as a search has planned it. It answers what it can from the scan, and opens the real file
 // for anything else. Size stays the planned size, and so does the end unless the file `grows`. It
 // is only for reading.
-class PlannedFile final : public File, public KnownText {
+class PlannedFile final : public ReadOnlyFile, public KnownText, public TimeSelector {
  public:
   using Opener = std::function<absl::StatusOr<std::shared_ptr<File>>()>;
   PlannedFile(std::shared_ptr<const ScannedFile> scanned, Opener open, bool grows)
@@ -45,7 +47,7 @@ class PlannedFile final : public File, public KnownText {
   // From the first call on, the file stays readable even if it is removed.
   absl::StatusOr<std::shared_ptr<File>> Open();
 
-  bool IsPlainText() const override;
+  std::optional<std::string_view> FirstBytes() const override;
   bool StartsLine(uint64_t offset) const override;
 
   InodeId inode() const override { return scanned_->status.inode; }
@@ -58,29 +60,14 @@ class PlannedFile final : public File, public KnownText {
   std::optional<uint64_t> final_size() const override {
     return scanned_->is_final ? std::optional(size()) : std::nullopt;
   }
-  absl::StatusOr<OffsetBounds> OffsetAtTime(uint64_t time_ns) override;
+  absl::StatusOr<TimedRanges> SelectByTime(uint64_t size, const FileStatus& status,
+                                           const TimeRange& times, bool with_times) override;
   absl::StatusOr<std::vector<AppendTime>> AppendTimes(FileOffset begin, FileOffset end) override;
-
-  absl::Status CheckAppendable() const override {
-    return MakeError(v1::READ_ONLY, "the file is open for a search");
-  }
-  void AppendAsync(std::string_view, Appended done) override { std::move(done)(CheckAppendable()); }
-  void AppendAtAsync(FileOffset, std::string_view record, Appended done) override {
-    AppendAsync(record, std::move(done));
-  }
-  void FlushAsync(absl::AnyInvocable<void() &&> done) override { std::move(done)(); }
-  absl::StatusOr<FileOffset> Append(std::string_view) override { return CheckAppendable(); }
-  absl::Status Flush() override { return absl::OkStatus(); }
-  uint64_t max_record_bytes() const override { return 0; }
-  uint64_t queued_bytes() const override { return 0; }
-  bool in_doubt() const override { return false; }
-  absl::Status AwaitRoom(uint64_t) override { return CheckAppendable(); }
 
  private:
   uint64_t size() const { return scanned_->status.size; }
   // Returns the chunk with the byte at `offset`, or null.
   const ScannedFile::Chunk* ChunkAt(uint64_t offset) const;
-  std::optional<uint64_t> FindOffsetAt(uint64_t second) const;
 
   const std::shared_ptr<const ScannedFile> scanned_;
   const Opener open_;

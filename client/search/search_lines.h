@@ -22,8 +22,8 @@ struct LineSearch {
   bool only_count = false;  // count the lines without reporting them
   bool positions = false;   // report offsets and line numbers
   uint64_t limit = 0;       // stop after this many lines; 0 for no limit
-  // Search only the lines that were appended in this TimeRange (client/read/time_range.h). With
-  // `since_ns`, line numbers count from the start of the range.
+  // The TimeRange (client/read/time_range.h) for which files are planned and read. With `since_ns`,
+  // line numbers count from the start of the range.
   uint64_t since_ns = 0, until_ns = 0;
   uint64_t lines_before = 0, lines_after = 0;  // context to report around each selected line
   std::vector<std::string> excluded;       // patterns; a line that has one of them does not match
@@ -47,19 +47,15 @@ class LineListener {
   virtual ~LineListener() = default;
   // An error stops the search and becomes its result.
   virtual absl::Status OnLine(const FoundLine& line) = 0;
-  // Stands for `count` lines that were appended in `second`. Only with LineSearch::counts_seconds.
+  // Stands for `count` lines that were written in `second`. Only with LineSearch::counts_seconds.
   virtual void OnCounted(uint64_t /*second*/, uint64_t /*count*/) {}
   // Called before the search waits for more data. A listener that buffers lines passes them on.
   virtual absl::Status Flush() { return absl::OkStatus(); }
   // Called after the last readable line of a compressed file that is damaged. Return OK to get the
   // number of lines found as the search's result.
   virtual absl::Status OnDamage(const absl::Status& damage) { return damage; }
-  // Called before the first line if lines from outside the time range are searched too, because the
-  // file is an archive or has chunks without a time index.
-  virtual void OnInexactTimes() {}
-  // Called before the first line if the file is compressed or in UTF-16. Offsets then count the
-  // decoded text.
-  virtual void OnEncoded() {}
+  // Called before the first line if the file is neither text nor in a known format.
+  virtual void OnBinary() {}
 };
 
 }  // namespace appendfs

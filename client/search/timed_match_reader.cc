@@ -16,8 +16,11 @@ absl::StatusOr<bool> TimedMatchReader::Next() {
   while (matches_.empty() && unsearched_.begin < unsearched_.end)
     APPENDFS_RETURN_IF_ERROR(SearchWindow());
   if (matches_.empty()) return false;
+  // Thousands of files may be read in turns, so a page of times covers no more than the buffer.
+  const uint64_t last_byte = offset() + line().size() - 1;
+  const uint64_t end = matches_.back().first + matches_.back().second.size();
   APPENDFS_ASSIGN_OR_RETURN(time_,
-                            times_.At(*file_, offset() + line().size() - 1, unsearched_.begin));
+                            times_.At(*file_, last_byte, std::min(end, last_byte + buffer_bytes_)));
   return true;
 }
 

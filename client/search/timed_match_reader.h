@@ -18,12 +18,13 @@ class TimedMatchReader final : public TimedLines, private LineListener {
  public:
   // `range` has whole lines of plain text. The reader buffers about `buffer_bytes`.
   TimedMatchReader(std::shared_ptr<File> file, FileSearch& search, ByteRange range,
-                   uint64_t buffer_bytes)
+                   uint64_t buffer_bytes, LineTimes times)
       : file_(std::move(file)),
         search_(search),
         unsearched_(range),
         buffer_bytes_(buffer_bytes),
-        window_bytes_(kFirstWindowBytes) {}
+        window_bytes_(kFirstWindowBytes),
+        times_(std::move(times)) {}
 
   absl::StatusOr<bool> Next() override;
   std::string_view line() const override { return matches_.front().second; }
@@ -45,7 +46,7 @@ class TimedMatchReader final : public TimedLines, private LineListener {
   uint64_t found_bytes_ = 0;                              // in the current window
   std::deque<std::pair<uint64_t, std::string>> matches_;  // the current line is first
   absl::Status failure_;  // of the window; it is returned after the matches
-  AppendTimeCursor times_;
+  LineTimes times_;
   AppendTime time_;
 };
 

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "client/spool/run_in_parallel.h"
-#include "client/spool/write_time.h"
 
 namespace appendfs {
 namespace {
@@ -14,7 +13,6 @@ namespace {
 constexpr Duration kVerifyTimeout = std::chrono::seconds(2);
 constexpr Duration kVerifyRetry = std::chrono::milliseconds(100);
 constexpr Duration kNameValidity = std::chrono::milliseconds(250);
-constexpr Duration kMinTransitMargin = std::chrono::milliseconds(100);
 
 }  // namespace
 
@@ -27,8 +25,7 @@ DeliveryVerifier::DeliveryVerifier(MasterClient& master, const Clock& clock, Exe
       spool_(spool),
       session_(session),
       check_session_(std::move(check_session)),
-      parallel_(parallel),
-      transit_margin_(kMinTransitMargin) {}
+      parallel_(parallel) {}
 
 void DeliveryVerifier::Add(InodeId inode, Delivery delivery) {
   absl::MutexLock lock(&mutex_);
@@ -134,7 +131,7 @@ absl::Status DeliveryVerifier::Verify(InodeId inode, std::vector<Delivery>& deli
   }
   const auto is_appended = [](const Delivery& one) { return one.outcome.ok(); };
   if (!deliveries.empty() && std::ranges::none_of(deliveries, is_appended)) return absl::OkStatus();
-  APPENDFS_ASSIGN_OR_RETURN(const bool has_name, Report(inode, deliveries, deadline));
+  APPENDFS_ASSIGN_OR_RETURN(const bool has_name, AskForName(inode, deadline));
   if (absl::MutexLock lock(&mutex_); names_.Find(inode) != nullptr)
     names_[inode] = {has_name, clock_.Monotonic() + kNameValidity};
   return has_name ? absl::OkStatus() : VerifyRemoved(inode, deliveries);
@@ -158,45 +155,16 @@ absl::Status DeliveryVerifier::VerifyRemoved(InodeId inode, std::vector<Delivery
   return absl::OkStatus();
 }
 
-v1::GetAttributesRequest DeliveryVerifier::MakeRequest(InodeId inode,
-                                                       const std::vector<Delivery>& deliveries,
-                                                       Duration margin) const {
-  constexpr std::chrono::milliseconds kUnit(1);
+absl::StatusOr<bool> DeliveryVerifier::AskForName(InodeId inode, Duration deadline) {
   v1::GetAttributesRequest request;
   request.set_client_id(session_.id().value());
   request.set_inode(inode.value());
   request.set_of_log(true);
-  for (const Delivery& one : deliveries) {
-    if (!one.late) continue;
-    for (const WriteAges& ages : PossibleAges(one.late->written, clock_)) {
-      v1::LateDelivery& late = *request.add_late();
-      late.set_begin(one.late->offset.bytes());
-      late.set_end(late.begin() + one.bytes);
-      late.set_oldest_age_ms(ages.oldest / kUnit + 1 + margin / kUnit);
-      late.set_newest_age_ms(ages.newest / kUnit);
-    }
-  }
-  return request;
-}
-
-// The master counts the ages from the arrival of the request. One that was slower than the margin,
-// as across a failover, may have dated the records too late, and is repeated with new ages.
-absl::StatusOr<bool> DeliveryVerifier::Report(InodeId inode,
-                                              const std::vector<Delivery>& deliveries,
-                                              Duration deadline) {
-  do {
-    const Duration start = clock_.Monotonic(), margin = transit_margin_;
-    const v1::GetAttributesRequest request = MakeRequest(inode, deliveries, margin);
-    const absl::StatusOr<v1::Entry> entry = master_.Call(request, deadline);
-    if (HasReason(entry.status(), v1::NO_ENTRY)) return false;
-    if (HasReason(entry.status(), v1::SESSION_EXPIRED)) check_session_();
-    APPENDFS_RETURN_IF_ERROR(entry.status());
-    const Duration elapsed = clock_.Monotonic() - start;
-    if (elapsed < margin / 4) transit_margin_ = std::max(margin / 2, kMinTransitMargin);
-    if (request.late().empty() || elapsed <= margin) return entry->attributes().nlink() > 0;
-    transit_margin_ = 2 * margin;
-  } while (clock_.Monotonic() < deadline);
-  return MakeError(v1::TIMED_OUT, "the master is responding slowly");
+  const absl::StatusOr<v1::Entry> entry = master_.Call(request, deadline);
+  if (HasReason(entry.status(), v1::NO_ENTRY)) return false;
+  if (HasReason(entry.status(), v1::SESSION_EXPIRED)) check_session_();
+  APPENDFS_RETURN_IF_ERROR(entry.status());
+  return entry->attributes().nlink() > 0;
 }
 
 }  // namespace appendfs

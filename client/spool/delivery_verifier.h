@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -24,22 +23,14 @@ namespace appendfs {
 // miss a batch that was already in flight when the network was cut. Batches that were appended
 // before this client itself removed the file are deleted with it, as on a local disk.
 //
-// The same request reports when late batches were written (docs/design/time-index.md). So they stay
-// in the spool until the master has stored that.
-//
 // Owned by the ClientSpool. Thread-safe; Add never blocks or calls back.
 class DeliveryVerifier {
  public:
-  struct Late {
-    FileOffset offset;  // in the log
-    WriteTime written;
-  };
   struct Delivery {  // the outcome of one spooled batch; see AppendBatches::Shipped
     Sequence sequence;
     uint64_t bytes = 0;
     absl::Status outcome;
     bool unproven = false;
-    std::optional<Late> late{};
   };
 
   // `thread` runs the blocking requests. `check_session` is called when the spool needs a new
@@ -70,11 +61,7 @@ class DeliveryVerifier {
   absl::Status Verify(InodeId inode, std::vector<Delivery>& deliveries, Duration deadline);
   // Like Verify, for a log that has no name.
   absl::Status VerifyRemoved(InodeId inode, std::vector<Delivery>& deliveries);
-  // Reports the late ones among `deliveries`, and returns whether the log still has a name.
-  absl::StatusOr<bool> Report(InodeId inode, const std::vector<Delivery>& deliveries,
-                              Duration deadline);
-  v1::GetAttributesRequest MakeRequest(InodeId inode, const std::vector<Delivery>& deliveries,
-                                       Duration margin) const;
+  absl::StatusOr<bool> AskForName(InodeId inode, Duration deadline);
 
   MasterClient& master_;
   const Clock& clock_;
@@ -83,7 +70,6 @@ class DeliveryVerifier {
   SpoolSession& session_;
   const std::function<void()> check_session_;
   const size_t parallel_;
-  std::atomic<Duration> transit_margin_;  // the time that a request may take
   InodeId first_skipped_;  // for lack of time, in the last round; used only by VerifyPending
 
   mutable absl::Mutex mutex_;

@@ -14,6 +14,7 @@
 #include "client/spool/journal_format.h"
 #include "client/spool/provisional_inode.h"
 #include "common/os/file_system.h"
+#include "common/stamps.h"
 #include "common/status.h"
 #include "common/str_cat.h"
 #include "common/util/crc32c.h"
@@ -141,6 +142,30 @@ constexpr uint64_t kKindEnds = 8;  // marking rewrites only the checksum and kin
 // sectors, and the record's checksum would then fail.
 bool CanBecomeMark(uint64_t offset) {
   return offset / kSectorBytes == (offset + kKindEnds - 1) / kSectorBytes;
+}
+
+bool HasStamps(const spool_format::Record& record) {
+  return record.mark && !record.sequence && record.bytes > 0;
+}
+
+// Returns the stamps of a batch that is stored without any.
+std::string DefaultStamps(const spool_format::Record& batch) {
+  StampWriter stamps;
+  stamps.Add(batch.bytes, batch.written_ns / 1'000'000);
+  return std::move(stamps).Take();
+}
+
+std::string ReadStamps(const LocalFile& file, uint64_t offset, const spool_format::Record& batch) {
+  std::string bytes(kRecordHeaderBytes, '\0');
+  const auto read = [&](uint64_t at) {
+    return file.Read(at, bytes.data(), bytes.size()).value_or(0) == bytes.size();
+  };
+  const auto next = read(offset) ? spool_format::Decode(bytes) : std::nullopt;
+  if (!next || !HasStamps(*next)) return DefaultStamps(batch);
+  bytes.resize(next->bytes);
+  if (!read(offset + kRecordHeaderBytes) || Crc32c(bytes) != next->crc32c)
+    return DefaultStamps(batch);
+  return bytes;
 }
 
 // Removes the moves from `found`, and applies them to the batches and marks that they cover.
@@ -296,7 +321,7 @@ absl::Status SpoolJournal::Scan(uint32_t number, Segment segment, bool last,
       continue;
     }
     const uint64_t bytes_at = at + kRecordHeaderBytes;
-    if (last && record->bytes > 0 &&
+    if (last && record->bytes > 0 && !HasStamps(*record) &&
         Crc32c(reader.Read(bytes_at, record->bytes)) != record->crc32c && is_torn(at))
       break;
     found.push_back({*record, {number, static_cast<uint32_t>(at)}});
@@ -357,7 +382,7 @@ absl::StatusOr<std::vector<SpoolJournal::Location>> SpoolJournal::Append(
   std::vector<std::string_view> parts;
   std::vector<Location> locations;
   // `parts` points into `headers`, which must not reallocate.
-  headers.reserve(1 + 2 * entries.size());
+  headers.reserve(1 + 3 * entries.size());
   headers.push_back(spool_format::Encode({.sequence = segment_tag_, .mark = true}));
   parts.push_back(headers.back());
   uint64_t at = segment.bytes + kRecordHeaderBytes;
@@ -372,6 +397,13 @@ absl::StatusOr<std::vector<SpoolJournal::Location>> SpoolJournal::Append(
     parts.push_back(headers.back());
     if (!entry.bytes.empty()) parts.push_back(entry.bytes.view());
     at += kRecordHeaderBytes + entry.record.bytes;
+    if (entry.stamps.empty() || entry.stamps == DefaultStamps(entry.record)) continue;
+    headers.push_back(spool_format::Encode({.inode = entry.record.inode,
+                                            .mark = true,
+                                            .bytes = static_cast<uint32_t>(entry.stamps.size()),
+                                            .crc32c = Crc32c(entry.stamps)}));
+    parts.insert(parts.end(), {headers.back(), entry.stamps});
+    at += kRecordHeaderBytes + entry.stamps.size();
   }
   absl::Status status = segment.file->Write(segment.bytes, parts);
   if (status.ok()) status = segment.file->Sync();
@@ -418,7 +450,8 @@ absl::StatusOr<SpoolJournal::Entry> SpoolJournal::ReadOnce(Location location) co
   if (!record || read != bytes.size() || Crc32c(bytes) != record->crc32c)
     return MakeError(v1::CHECKSUM_MISMATCH, StrCat(PathOf(location.segment), ": the batch at ",
                                                    location.offset, " is damaged"));
-  return Entry{*record, Buffer::From(std::move(bytes))};
+  return Entry{*record, Buffer::From(std::move(bytes)),
+               ReadStamps(file, location.offset + kRecordHeaderBytes + record->bytes, *record)};
 }
 
 // Removes the remains of a failed write. They must not be recovered after a crash, because their

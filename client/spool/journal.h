@@ -32,6 +32,7 @@ class SpoolJournal {
   struct Entry {
     spool_format::Record record;
     Buffer bytes;
+    std::string stamps{};  // of a batch; Read always returns some
   };
   struct Found {
     spool_format::Record record;

@@ -41,6 +41,9 @@ namespace appendfs {
 // A mark means that the inode's batches up to its sequence must not be sent again. A batch that was
 // delivered while the disk was full is turned into a mark in place, and keeps its payload.
 //
+// A batch's stamps (common/stamps.h) are the payload of a mark with the sequence 0 right after it.
+// Without that mark, or if it is damaged, the whole batch has the time of its last record.
+//
 // A move gives all batches of a provisional inode (provisional_inode.h) to a real one, and adds its
 // own sequence to theirs. If its offset field is set, the batches up to that number are in
 // refused/ and are not moved. It follows those batches, so it is deleted no earlier than they are.

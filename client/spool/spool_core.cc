@@ -344,7 +344,8 @@ absl::StatusOr<SpooledBatch> SpoolCore::Get(const Queue& queue, size_t index) co
                             journal_->Read(queue.written[index].location));
   return SpooledBatch{queue.written[index].sequence, entry.record.expected,
                       std::move(entry.bytes),        entry.record.crc32c,
-                      entry.record.records,          queue.written[index].time};
+                      entry.record.records,          queue.written[index].time,
+                      std::move(entry.stamps)};
 }
 
 // Saves several of the oldest batches at once, because a save costs three syncs.
@@ -462,7 +463,8 @@ std::vector<SpoolJournal::Entry> SpoolCore::EntriesToWrite() const {
         if (move->sequence >= one.batch.sequence) break;
         entries.push_back({*move, Buffer()});
       }
-      if (!one.moved) entries.push_back({ToRecord(inode, one.batch), one.batch.bytes});
+      if (!one.moved)
+        entries.push_back({ToRecord(inode, one.batch), one.batch.bytes, one.batch.stamps});
     }
   }
   return entries;

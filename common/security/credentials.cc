@@ -208,7 +208,12 @@ absl::Status Credentials::CheckEstablished(const Subject& other) const {
 
 absl::Status Credentials::Check(const Subject& other) const {
   absl::MutexLock lock(&mutex_);
-  APPENDFS_RETURN_IF_ERROR(CheckLocked(other));
+  if (absl::Status refused = CheckLocked(other); !refused.ok()) {
+    if (identity_ != nullptr && other.cluster_uuid == identity_->subject().cluster_uuid &&
+        IsMountRole(other.role))
+      RecordOnce(other, refused_mounts_);
+    return refused;
+  }
   if (IsExternalIdentity(other.number)) RecordOnce(other, external_peers_);
   const auto floor = key_floors_.find(other.number);
   if (floor == key_floors_.end() || other.key >= floor->second) return absl::OkStatus();
@@ -225,6 +230,11 @@ absl::Status Credentials::Check(const Subject& other) const {
 std::vector<Subject> Credentials::TakeOldKeyPeers() const {
   absl::MutexLock lock(&mutex_);
   return std::exchange(old_key_peers_, {});
+}
+
+std::vector<Subject> Credentials::TakeRefusedMounts() const {
+  absl::MutexLock lock(&mutex_);
+  return std::exchange(refused_mounts_, {});
 }
 
 std::vector<Subject> Credentials::TakeExternalPeers() const {

@@ -63,6 +63,9 @@ class Credentials {
   absl::Status CheckEstablished(const Subject& other) const;
   // Returns the peers that were refused for presenting a replaced key since the last call.
   std::vector<Subject> TakeOldKeyPeers() const;
+  // Returns the mounts of this cluster whose new connections were refused for another reason since
+  // the last call.
+  std::vector<Subject> TakeRefusedMounts() const;
   // Returns the peers with a certificate from an external CA that were accepted since the last
   // call.
   std::vector<Subject> TakeExternalPeers() const;
@@ -90,6 +93,7 @@ class Credentials {
   // From `state_`: the oldest accepted key number, by identity.
   absl::flat_hash_map<uint64_t, uint64_t> key_floors_ ABSL_GUARDED_BY(mutex_);
   mutable std::vector<Subject> old_key_peers_ ABSL_GUARDED_BY(mutex_);
+  mutable std::vector<Subject> refused_mounts_ ABSL_GUARDED_BY(mutex_);
   mutable std::vector<Subject> external_peers_ ABSL_GUARDED_BY(mutex_);
   std::vector<std::function<void()>> on_change_ ABSL_GUARDED_BY(mutex_);
   std::atomic<uint64_t> number_{0};

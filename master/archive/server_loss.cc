@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "common/planted.h"
+#include "common/stamps.h"
 #include "master/state/append_time.h"
 #include "master/state/chunk_objects.h"
+#include "master/state/format.h"
 #include "master/state/quotas.h"
 #include "master/state/reads.h"
 #include "master/state/retention.h"
@@ -94,6 +96,9 @@ class FileCutter {
       inode.set_grew_ns(std::max(inode.grew_ns(), appended_ns));
       inode.set_rests_since_ms(retention_ms_);
     }
+    // The master learns of a chunk's delay only when that is parked or sealed.
+    if (file_.bytes > inode.attributes().sealed_bytes() && AllowsStamps(*changes_))
+      RaiseDelay(inode, kUnknownDelay);
     inode.mutable_attributes()->set_sealed_bytes(file_.bytes);
     inode.set_chunk_count(file_.last ? file_.last->chunk().index() + 1 : 0);
     inode.set_tail_handle(file_.last ? file_.last->chunk().handle() : 0);

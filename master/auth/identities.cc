@@ -141,6 +141,7 @@ void Identities::Tick() {
     keys_.Tick();
     ca_rotation_.Tick();
     retirer_.Tick();
+    refused_hosts_.Tick();
   }
   work_.PostAfter(kTick, [this] { Tick(); });
 }
@@ -191,8 +192,8 @@ v1::RenewKeyResponse Identities::RenewKey(const Subject& caller,
 
 std::vector<std::string> Identities::Warnings() const {
   std::vector<std::string> all = keys_.Warnings();
-  for (const auto& more :
-       {invitations_.Warnings(), enrollment_.Warnings(), ca_rotation_.Warnings()})
+  for (const auto& more : {invitations_.Warnings(), enrollment_.Warnings(), ca_rotation_.Warnings(),
+                           refused_hosts_.Warnings()})
     all.insert(all.end(), more.begin(), more.end());
   return all;
 }

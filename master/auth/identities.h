@@ -19,6 +19,7 @@
 #include "master/auth/identity_log.h"
 #include "master/auth/invitations.h"
 #include "master/auth/key_rotator.h"
+#include "master/auth/refused_hosts.h"
 #include "master/auth/tls_migration.h"
 #include "proto/security.pb.h"
 
@@ -99,7 +100,11 @@ class Identities {
                         Done<v1::GetAuthorityResponse> done);
   // Returns warnings for operators, one line each.
   std::vector<std::string> Warnings() const;
-  void DismissLockedOutHosts() { ca_rotation_.DismissWarnings(); }
+  std::vector<RefusedHosts::Host> ListRefusedHosts() const { return refused_hosts_.List(); }
+  void DismissLockedOutHosts() {
+    ca_rotation_.DismissWarnings();
+    refused_hosts_.Dismiss();
+  }
   void RecordReloadError(const Subject& peer, const std::string& error) {
     keys_.RecordReloadError(peer, error);
   }
@@ -140,6 +145,7 @@ class Identities {
   KeyRotator keys_;
   CaRotation ca_rotation_;
   HostRetirer retirer_;
+  RefusedHosts refused_hosts_{context_, log_};
   // Declared last because its tasks use the other members.
   const std::unique_ptr<Executor> executor_;
 };

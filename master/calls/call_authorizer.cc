@@ -18,6 +18,7 @@
 #include "master/calls/guest_request_filter.h"
 #include "master/calls/lease_check.h"
 #include "master/calls/read_as.h"
+#include "master/calls/undelivered_hosts.h"
 #include "master/state/host_directories.h"
 #include "master/state/identity_table.h"
 #include "master/tables/kv.h"
@@ -131,6 +132,7 @@ void GuestResponseFilter::FilterSearchPlan(v1::PlanSearchResponse& plan) const {
   }
   for (v1::FilePlan& file : *plan.mutable_files())
     if (file.has_attributes()) FilterPlan(file);
+  LimitHostsToGuest(tables_, guest_.guest_export, plan);
 }
 
 template <class Response>

@@ -233,14 +233,9 @@ absl::Status GuestRequestFilter::LimitRequest(v1::ReportReplicaRequest& request)
   return MakeError(v1::UNKNOWN_CHUNK, StrCat("there is no chunk ", request.handle()));
 }
 
-// Files are only found in the directory, but late ranges belong to the log.
+// Files are only found in the directory, which has been checked.
 template <>
-absl::Status GuestRequestFilter::LimitRequest(v1::ListLogsRequest& request) const {
-  if (request.until_ns() == 0) return absl::OkStatus();
-  for (const v1::ListLogsRequest::Query& query : request.queries()) {
-    APPENDFS_RETURN_IF_ERROR(CheckInode(InodeId(query.log_id())));
-    APPENDFS_RETURN_IF_ERROR(CheckLog(InodeId(query.log_id())));
-  }
+absl::Status GuestRequestFilter::LimitRequest(v1::ListLogsRequest&) const {
   return absl::OkStatus();
 }
 

@@ -24,6 +24,7 @@
 #include "master/state/accepted_batches.h"
 #include "master/state/chunk_pages.h"
 #include "master/state/dormant_entries.h"
+#include "master/state/format.h"
 #include "master/state/identity_table.h"
 #include "master/state/quota_left.h"
 #include "master/state/quotas.h"
@@ -142,6 +143,11 @@ v1::OpenTailRequest WakeRequest(v1::OpenTailRequest request, const v1::Chunk& ta
   return request;
 }
 
+// Clients send no stamps until they have been told the time.
+uint64_t TimeForStamps(const LeaderContext& context) {
+  return AllowsStamps(*context.log.Snapshot()) ? context.clock.WallNanos() : 0;
+}
+
 }  // namespace
 
 ClientId RecentSessionRequests::Record(uint64_t identity, uint64_t request_id, ClientId opened) {
@@ -194,6 +200,7 @@ void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
             .count()));
     response.set_chunk_bytes(context_.chunk_bytes);
     response.set_spool_owner(request.spool_owner());
+    response.set_time_ns(TimeForStamps(context_));
     FillMasterAddresses(context_.masters, response);
     ExchangeSecurityState(*client, caller, 0, "", response);
     std::move(reply)(std::move(response));
@@ -236,6 +243,7 @@ absl::StatusOr<v1::KeepAliveResponse> MasterCalls::DoKeepAlive(const v1::KeepAli
   ClientId client(request.client_id());
   v1::KeepAliveResponse response;
   response.set_incarnation(context_.incarnation);
+  response.set_time_ns(TimeForStamps(context_));
   FillMasterAddresses(context_.masters, response);
   if (request.has_inherited()) {
     APPENDFS_ASSIGN_OR_RETURN(

@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "master/calls/undelivered_hosts.h"
 #include "master/state/chunk_pages.h"
 #include "master/state/log_listing.h"
 #include "master/state/lost_names.h"
@@ -111,7 +112,9 @@ absl::StatusOr<v1::ListLostNamesResponse> MasterReads::Read(
 absl::StatusOr<v1::PlanSearchResponse> MasterReads::Read(
     const v1::PlanSearchRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
-  v1::PlanSearchResponse plan = PlanSearch(CountedSnapshot(context_), request);
+  const CountedSnapshot tables(context_);
+  v1::PlanSearchResponse plan = PlanSearch(tables, request);
+  if (request.with_hosts()) AddUndeliveredHosts(context_, tables, plan);
   for (v1::PlanSearchResponse::Directory& directory : *plan.mutable_directories())
     for (v1::DirectoryEntry& entry : *directory.mutable_listing()->mutable_entries())
       FillTail(*entry.mutable_entry());

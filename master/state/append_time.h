@@ -37,6 +37,16 @@ inline void ResetTimes(v1::InodeRecord& file, uint64_t time_ns) {
   file.clear_appended_ns();
 }
 
+inline void RaiseDelay(v1::InodeRecord& file, uint32_t seconds) {
+  if (seconds > file.attributes().delay_seconds())
+    file.mutable_attributes()->set_delay_seconds(seconds);
+}
+
+// Returns the delay of a file together with the earlier files of its log.
+inline uint32_t DelayOfLog(const v1::Attributes& file) {
+  return std::max(file.delay_seconds(), file.log_delay_seconds());
+}
+
 // Updates a file's times for an append at `appended_ns`, unless utimens was called later.
 inline void AdvanceTimes(v1::InodeRecord& file, uint64_t appended_ns) {
   v1::Attributes& attributes = *file.mutable_attributes();

@@ -121,6 +121,10 @@ absl::Status RaiseClusterVersion(KeyValueTransaction& tables, uint64_t version) 
   return absl::OkStatus();
 }
 
+bool AllowsStamps(const KeyValueReader& tables) {
+  return GetNumber(tables, layout::kFormatVersionKey).value_or(0) >= layout::kFormatVersion;
+}
+
 absl::Status CheckServerRelease(const KeyValueReader& tables, const v1::ProtocolVersion& protocol,
                                 std::string_view server) {
   if (protocol.current() >= kCurrentProtocol) return absl::OkStatus();

@@ -31,6 +31,9 @@ absl::Status FormatForStandalone(KeyValueTransaction& tables);
 
 // Raises the cluster version to `version`, unless it is higher.
 absl::Status RaiseClusterVersion(KeyValueTransaction& tables, uint64_t version);
+
+// Returns true if the cluster version allows stamps and delays (docs/design/time-index.md).
+bool AllowsStamps(const KeyValueReader& tables);
 // Returns VERSION_MISMATCH for a master or chunkserver of the previous release, once the cluster
 // version has been raised.
 absl::Status CheckServerRelease(const KeyValueReader& tables, const v1::ProtocolVersion& protocol,

@@ -1,12 +1,18 @@
 #include "master/state/late_ranges.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/numeric/int128.h"
 #include "common/log_chain.h"
+#include "common/stamps.h"
 #include "common/str_cat.h"
+#include "master/state/append_time.h"
+#include "master/state/format.h"
+#include "master/state/log_index.h"
 #include "master/state/rotation_rules.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -127,6 +133,55 @@ absl::Status CutLateRanges(KeyValueTransaction& tables, const v1::InodeRecord& f
   return absl::OkStatus();
 }
 
+// Returns the files of a log that are in its directory, and its current file.
+absl::StatusOr<std::set<InodeId>> FindFilesOfLog(const KeyValueReader& tables, InodeId log) {
+  absl::StatusOr<v1::InodeRecord> known = GetCurrentFile(tables, log);
+  if (HasReason(known.status(), v1::NO_ENTRY)) known = GetInode(tables, log);
+  if (HasReason(known.status(), v1::NO_ENTRY)) return std::set<InodeId>();
+  APPENDFS_RETURN_IF_ERROR(known.status());
+  std::set<InodeId> files{log, InodeId(known->attributes().inode())};
+  const InodeId parent(known->directory());
+  const absl::StatusOr<v1::InodeRecord> directory = GetDirectory(tables, parent);
+  if (!directory.ok()) return files;
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_indexed, HasLogIndex(tables, *directory));
+  const std::string prefix = is_indexed ? IndexedLogPrefix(parent, log) : layout::IdKey(parent);
+  APPENDFS_RETURN_IF_ERROR(
+      tables.Scan(is_indexed ? Table::kMeta : Table::kDentries, prefix, prefix,
+                  [&files](std::string_view, std::string_view value) {
+                    v1::DentryRecord entry;
+                    if (entry.ParseFromArray(value.data(), static_cast<int>(value.size())))
+                      files.emplace(entry.inode());
+                    return true;
+                  }));
+  return files;
+}
+
+absl::Status RaiseDelays(KeyValueTransaction& tables, InodeId log, const LateRanges& ranges) {
+  APPENDFS_ASSIGN_OR_RETURN(const std::set<InodeId> inodes, FindFilesOfLog(tables, log));
+  for (const InodeId inode : inodes) {
+    APPENDFS_ASSIGN_OR_RETURN(
+        auto record, GetRecord<v1::InodeRecord>(tables, Table::kInodes, layout::IdKey(inode)));
+    if (!record || record->attributes().type() != v1::REGULAR ||
+        LogIdOf(record->attributes()) != log)
+      continue;
+    v1::Attributes& file = *record->mutable_attributes();
+    const std::pair before(file.delay_seconds(), file.log_delay_seconds());
+    const uint64_t end = file.log_offset() + file.sealed_bytes() + record->tail_bytes();
+    for (const v1::LateRange& range : ranges) {
+      const auto delay = static_cast<uint32_t>(std::min<uint64_t>(
+          range.last_delivered() - std::min(range.last_delivered(), range.first_written()),
+          kUnknownDelay));
+      if (range.end() > file.log_offset() && (!file.rotated() || range.begin() < end))
+        RaiseDelay(*record, delay);
+      if (range.begin() < file.log_offset())
+        file.set_log_delay_seconds(std::max(file.log_delay_seconds(), delay));
+    }
+    if (before != std::pair(file.delay_seconds(), file.log_delay_seconds()))
+      PutInode(tables, *record);
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 v1::NoteLateOp ToNoteLateOp(const v1::GetAttributesRequest& request, uint64_t now_ns) {
@@ -165,6 +220,7 @@ v1::NoteLateOp ToNoteLateOp(const v1::GetAttributesRequest& request, uint64_t no
 
 absl::Status PutLateRanges(KeyValueTransaction& tables, const v1::NoteLateOp& request) {
   const InodeId log(request.log_id());
+  if (AllowsStamps(tables)) return RaiseDelays(tables, log, request.ranges());
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetCurrentFile(tables, log));
   const v1::Attributes& file = record.attributes();
   if (file.type() != v1::REGULAR)
@@ -183,17 +239,25 @@ absl::Status PutLateRanges(KeyValueTransaction& tables, const v1::NoteLateOp& re
   return before ? absl::OkStatus() : LimitLateRows(tables, LogIdOf(file));
 }
 
-absl::StatusOr<std::vector<v1::LateRange>> FindLateRanges(const KeyValueReader& tables, InodeId log,
-                                                          uint64_t from_offset, uint64_t since_ns,
-                                                          uint64_t until_ns) {
-  APPENDFS_ASSIGN_OR_RETURN(const auto rows, ReadLateRows(tables, log, from_offset));
-  std::vector<v1::LateRange> found;
-  for (const LateRow& row : rows)
-    for (const v1::LateRange& range : row.record.ranges())
-      if (range.last_written() >= since_ns / 1'000'000'000 &&
-          range.first_written() * 1'000'000'000 < until_ns)
-        found.push_back(range);
-  return found;
+absl::Status FoldLateRanges(KeyValueTransaction& tables) {
+  if (!AllowsStamps(tables)) return absl::OkStatus();
+  std::set<InodeId> logs;
+  const std::string_view prefix = layout::kLatePrefix;
+  APPENDFS_RETURN_IF_ERROR(
+      tables.Scan(Table::kMeta, prefix, prefix, [&](std::string_view key, std::string_view) {
+        logs.emplace(layout::DecodeNumber(key.substr(prefix.size(), sizeof(uint64_t))).value_or(0));
+        return true;
+      }));
+  for (const InodeId log : logs) {
+    APPENDFS_ASSIGN_OR_RETURN(const std::vector<LateRow> rows, ReadLateRows(tables, log));
+    LateRanges ranges;
+    for (const LateRow& row : rows) {
+      ranges.MergeFrom(row.record.ranges());
+      tables.Delete(Table::kMeta, row.key);
+    }
+    APPENDFS_RETURN_IF_ERROR(RaiseDelays(tables, log, ranges));
+  }
+  return absl::OkStatus();
 }
 
 absl::Status ExpireLateRanges(KeyValueTransaction& tables, const v1::InodeRecord& file) {

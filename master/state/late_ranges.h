@@ -2,7 +2,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <vector>
 
 #include "common/ids.h"
 #include "common/status.h"
@@ -11,8 +10,10 @@
 
 namespace appendfs {
 
-// The parts of logs with records that waited in a spool, and when those were written
-// (docs/design/time-index.md). At each limit ranges are merged, which widens them but drops none.
+// Releases up to 0.6.0 have no stamps. Their mounts report late ranges instead: the parts of logs
+// with records that waited in a spool. Readers need only the delays that follow from those. The
+// ranges themselves are stored until the cluster version is raised, because masters of 0.6.0 must
+// have the same tables. At each limit they are merged, which widens them but drops none.
 
 inline constexpr int kMaxLateRangesPerRow = 64;
 inline constexpr size_t kMaxLateRowsPerLog = 128;
@@ -22,11 +23,8 @@ v1::NoteLateOp ToNoteLateOp(const v1::GetAttributesRequest& request, uint64_t no
 
 absl::Status PutLateRanges(KeyValueTransaction& tables, const v1::NoteLateOp& request);
 
-// Returns the ranges that were written in a second which overlaps [since_ns, until_ns). They may
-// overlap each other. Those that end before the file at `from_offset` may be left out.
-absl::StatusOr<std::vector<v1::LateRange>> FindLateRanges(const KeyValueReader& tables, InodeId log,
-                                                          uint64_t from_offset, uint64_t since_ns,
-                                                          uint64_t until_ns);
+// Replaces all stored ranges by the delays of their files, if the cluster version allows that.
+absl::Status FoldLateRanges(KeyValueTransaction& tables);
 
 // Cuts the bytes of `file` out of its log's ranges. Does nothing unless the file was rotated.
 absl::Status ExpireLateRanges(KeyValueTransaction& tables, const v1::InodeRecord& file);

@@ -6,7 +6,6 @@
 #include "absl/functional/function_ref.h"
 #include "common/log_chain.h"
 #include "common/str_cat.h"
-#include "master/state/late_ranges.h"
 #include "master/state/log_index.h"
 #include "master/state/reads.h"
 #include "master/state/rotation_rules.h"
@@ -23,7 +22,6 @@ class LogLister {
       : tables_(tables),
         directory_(request.inode()),
         since_second_(request.since_ns() / 1'000'000'000),
-        until_ns_(request.until_ns()),
         is_indexed_(is_indexed) {}
 
   bool is_full() const { return items_ >= kMaxPage; }
@@ -31,8 +29,6 @@ class LogLister {
   absl::Status Answer(const v1::ListLogsRequest::Query& query, v1::ListLogsResponse::Log& log) {
     ++items_;
     APPENDFS_ASSIGN_OR_RETURN(const bool is_covered, is_indexed_ ? AddFiles(query, log) : false);
-    if (until_ns_ != 0 && query.before_offset() == 0)
-      APPENDFS_RETURN_IF_ERROR(AddLate(query, is_covered, log));
     if (is_covered || log.has_more() || query.name().empty()) return absl::OkStatus();
     return AddFormerLogs(query, log);
   }
@@ -95,19 +91,6 @@ class LogLister {
     return is_covered;
   }
 
-  absl::Status AddLate(const v1::ListLogsRequest::Query& query, bool is_covered,
-                       v1::ListLogsResponse::Log& log) {
-    // What was appended before the time range was also written before it.
-    const uint64_t from_offset =
-        is_covered ? log.files().rbegin()->entry().attributes().log_offset() : 0;
-    APPENDFS_ASSIGN_OR_RETURN(const auto ranges,
-                              FindLateRanges(tables_, InodeId(query.log_id()), from_offset,
-                                             since_second_ * 1'000'000'000, until_ns_));
-    log.mutable_late()->Assign(ranges.begin(), ranges.end());
-    items_ += ranges.size();
-    return absl::OkStatus();
-  }
-
   // A log that is removed and created again gets a new id, but keeps its name for its users.
   absl::Status AddFormerLogs(const v1::ListLogsRequest::Query& query,
                              v1::ListLogsResponse::Log& log) {
@@ -132,7 +115,6 @@ class LogLister {
   const KeyValueReader& tables_;
   const InodeId directory_;
   const uint64_t since_second_;
-  const uint64_t until_ns_;
   const bool is_indexed_;
   size_t items_ = 0;
 };

@@ -26,6 +26,7 @@ absl::Status SetLogEnd(const KeyValueReader& tables, const v1::InodeRecord& file
   lost.set_log_end(file.attributes().log_offset() + file.attributes().sealed_bytes() +
                    (is_at_rest ? entry.tail().length() : file.tail_bytes()));
   lost.set_may_be_longer(!is_at_rest);
+  lost.set_delay_seconds(DelayOfLog(file.attributes()));
   if (is_at_rest) lost.set_appended_ns(LastAppendNs(file));
   return absl::OkStatus();
 }

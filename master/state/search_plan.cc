@@ -91,14 +91,13 @@ absl::StatusOr<v1::ListLogsResponse::Log> DirectoryPlanner::ListOne(
   APPENDFS_ASSIGN_OR_RETURN(v1::ListLogsResponse listed, ListLogs(tables_, request));
   plan_.mutable_logs()->set_is_indexed(listed.is_indexed());
   v1::ListLogsResponse::Log& log = *listed.mutable_logs(0);
-  APPENDFS_RETURN_IF_ERROR(Count(log.files_size() + log.late_size(), !log.has_more()));
+  APPENDFS_RETURN_IF_ERROR(Count(log.files_size(), !log.has_more()));
   return std::move(log);
 }
 
 absl::Status DirectoryPlanner::AddLog(InodeId log, const std::string& name, uint64_t since_ns) {
   v1::ListLogsRequest range;
   range.set_since_ns(since_ns);
-  range.set_until_ns(request_.until_ns());
   v1::ListLogsRequest::Query query;
   query.set_log_id(log.value());
   query.set_name(name);

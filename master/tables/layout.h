@@ -78,7 +78,8 @@
 //   index.DaTNAME    empty: a rotated file with a time stamp, by the second T of its last append
 //   lost.DS          LostName with the sequence S
 //   lost_slot.N      the key of a lost name, which is deleted when the slot is used again
-//   late.LO          LateRangesRecord: what was noted while the file at the offset O was current
+//   late.LO          LateRangesRecord: what was noted while the file at the offset O was current;
+//                    only before the cluster version 12
 //   dormant          empty: there has been a row of the next kind
 //   dormant.LC       DormantRecord: the last batches of the client C in the log L
 //   merged.H         MergeChunksOp with only `parts`: the chunks that were merged into chunk H, and

@@ -119,12 +119,13 @@ class File(io.RawIOBase):
         call("append_at", self._open, *view(data), offset)
 
     def offset_at_time(self, when: datetime | float) -> int:
-        """Returns the offset of the first record that was appended at `when` or later, or the size
-        of the file if there is none. A number is seconds since the Unix epoch. The resolution is
-        one second. Among bytes that were stored without a time index, the result may be too early.
+        """Returns the offset of the first record that was written at `when` or later, or the size
+        of the file if there is none. Older records that arrived late may follow it. A number is
+        seconds since the Unix epoch. The resolution is one millisecond. Among bytes whose times are
+        lost, the result may be too early.
         """
         seconds = when.timestamp() if isinstance(when, datetime) else when
-        time_ns = int(min(max(seconds, 0), LAST_SECOND)) * 1_000_000_000
+        time_ns = round(min(max(seconds, 0), LAST_SECOND) * 1_000_000) * 1000
         return int(call("offset_at_time", self._open, time_ns, None))
 
     @property

@@ -2,6 +2,7 @@ if is_variable('client')
   test('cli', executable('cli_test',
       'cluster/cluster_test.cc', 'empty_values_test.cc', 'support/reloading_identity_test.cc',
       'support/format_test.cc', 'admin/fsck_test.cc', 'files/grep_test.cc',
+      'files/line_sorter_test.cc',
       'cluster/identities_test.cc', 'copy/local_target_test.cc', 'admin/lost_files_test.cc',
       'admin/masters_list_test.cc', 'support/parse_test.cc', 'support/paths_test.cc',
       'support/saved_clusters_test.cc', 'support/tables_test.cc', 'admin/trace_test.cc',

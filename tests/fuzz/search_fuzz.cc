@@ -93,7 +93,7 @@ std::string TryEachLine(const v1::SearchRequest& request, std::string_view range
 
 void CheckFound(const v1::SearchRequest& request, uint64_t offset, const v1::SearchResponse& found,
                 std::string_view payload) {
-  if (found.searched() == 0 || found.too_old()) return;
+  if (found.searched() == 0) return;
   const std::string text = SearchedText();
   CHECK(offset <= text.size() && found.searched() <= text.size() - offset);
   CHECK_EQ(Crc32c(payload), found.crc32c());
@@ -205,9 +205,8 @@ std::vector<std::string> ScanRequestSeeds() {
   item.set_max_range(1000);
   item.set_begins_file(true);
   std::vector<std::string> seeds = {request.SerializeAsString()};
-  request.set_with_times(true);
-  request.set_since_second(SearchedServer::Get().first_second() + 1);
-  request.set_until_second(request.since_second() + 2);
+  request.mutable_times()->set_since_ms((SearchedServer::Get().first_second() + 1) * 1000);
+  request.mutable_times()->set_until_ms(request.times().since_ms() + 2000);
   seeds.push_back(request.SerializeAsString());
   request.set_as_text(true);
   seeds.push_back(request.SerializeAsString());

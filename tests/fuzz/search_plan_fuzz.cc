@@ -101,7 +101,6 @@ v1::PlanSearchRequest PlanOfEverything() {
   request.set_skips_rotated(true);
   request.set_with_logs(true);
   request.set_since_ns(kLastPlanned * kPlannedSecondNs);
-  request.set_until_ns(2 * request.since_ns());
   request.add_files(kFirstPlanned);
   return request;
 }
@@ -152,9 +151,8 @@ class RepeatingCluster final : public ReadingClient, public LogQueries, public S
 // Asks what the selection of logs asks. Returns true if the plan has the log.
 bool UseDirectoryPlan(RepeatingCluster& cluster) {
   const v1::PlanSearchRequest range = PlanOfEverything();
-  DirectoryPlan plan(
-      cluster, cluster, cluster,
-      {.logs = TimeRange{range.since_ns(), range.until_ns()}, .skips_old_files = true});
+  DirectoryPlan plan(cluster, cluster, cluster,
+                     {.logs = TimeRange{range.since_ns()}, .skips_old_files = true});
   if (!plan.Fetch({{"/", FollowTarget::Kind::kTree}}).ok()) return false;
   for (const InodeId inode : plan.directories()) {
     const DirectoryPage page = plan.ReadDirectory(inode, "", 0, /*with_status=*/true).value();
@@ -168,8 +166,7 @@ bool UseDirectoryPlan(RepeatingCluster& cluster) {
   plan.ListLogs(logs).IgnoreError();  // of the file before the range
   query.clear_from_offset();
   query.set_name("app.log");
-  logs.set_since_ns(range.since_ns());
-  logs.set_until_ns(range.until_ns());
+  logs.set_since_ns(TimeRange{range.since_ns()}.first_arrival_ns());
   return plan.ListLogs(logs).ok() && plan.Lookup(kRootInode, "app.log").ok();
 }
 
@@ -177,15 +174,17 @@ bool UseDirectoryPlan(RepeatingCluster& cluster) {
 bool UsePlannedFile(RepeatingCluster& cluster, bool as_text) {
   v1::ScanRequest request;
   request.set_as_text(as_text);
-  request.set_since_second(kFirstPlanned);
+  const TimeRange range{kFirstPlanned * kPlannedSecondNs};
+  *request.mutable_times() = range.ToQuery();
   const InodeId inode(kFirstPlanned);
   FilePlanner planner(cluster, std::make_shared<SearchLoad>(), request, {{inode}});
   const auto file = std::static_pointer_cast<PlannedFile>(
       planner.Take(inode, RepeatingCluster::Fail).value_or(nullptr));
   if (!file) return false;
   const uint64_t size = file->Size().value();
-  if (const auto bounds = file->OffsetAtTime(kFirstPlanned * kPlannedSecondNs); bounds.ok())
-    CHECK_LE(bounds->latest.bytes(), size);
+  if (const auto found = file->SelectByTime(size, {}, range, /*with_times=*/true); found.ok())
+    for (const ByteRange& bytes : found->ranges)
+      CHECK(bytes.begin < bytes.end && bytes.end <= size);
   for (const uint64_t offset : {uint64_t{0}, size / 2, size}) {
     if (const auto part = file->FindPart({offset, size}))
       CHECK_LE(part->answer.searched(), size - offset);
@@ -194,7 +193,7 @@ bool UsePlannedFile(RepeatingCluster& cluster, bool as_text) {
     if (const auto text = file->Read(FileOffset(offset), size); text.ok())
       CHECK_EQ(text->size(), size - offset);
   }
-  return file->IsPlainText() && file->StartsLine(size) &&
+  return file->FirstBytes() && file->StartsLine(size) &&
          (as_text ? file->Read(FileOffset(0), size).ok() : file->HasSearched({0, size}));
 }
 
@@ -225,6 +224,10 @@ std::vector<std::string> PlanResponseSeeds() {
   item.add_span_begins(0);
   item.add_span_lengths(item.end());
   item.add_span_seconds(kFirstPlanned);
+  item.add_span_written_ms(kFirstPlanned * 1000);
+  item.mutable_selection()->add_begins(0);
+  item.mutable_selection()->add_ends(item.end());
+  item.mutable_selection()->set_end(item.end());
   item.mutable_found()->set_searched(item.end());
   item.set_payload_bytes(static_cast<uint32_t>(item.end()));
   return {static_cast<char>(scan.ByteSizeLong()) + scan.SerializeAsString() +

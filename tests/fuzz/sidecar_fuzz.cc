@@ -3,12 +3,16 @@
 #include <glog/logging.h>
 
 #include "absl/strings/str_format.h"
+#include "chunkserver/core/time_selection.h"
+#include "chunkserver/store/compressed/stamp_blocks.h"
 #include "chunkserver/store/directory_files.h"
 #include "chunkserver/store/journal/read_plan.h"
 #include "chunkserver/store/layout.h"
 #include "chunkserver/store/manifest.h"
 #include "chunkserver/store/position_file.h"
 #include "chunkserver/store/sidecar.h"
+#include "common/util/byte_codec.h"
+#include "common/util/crc32c.h"
 #include "tests/fuzz/fake_file_system.h"
 #include "tests/fuzz/fuzz_target.h"
 
@@ -51,11 +55,53 @@ std::vector<std::string> SidecarSeeds() {
   client.set_client_id(3);
   client.add_outcomes()->set_crc32c(4);
   raw.time_index.Extend(5, 100, /*exact=*/false);
+  raw.time_index.Extend(9, 300, /*exact=*/true, /*written_ms=*/250'000);
   raw.time_index.Extend(raw.length, 300, /*exact=*/true);
   Sidecar compressed = raw;
   compressed.sealed = true;
   compressed.stored_bytes = 900;
   return {EncodeSidecar(empty), EncodeSidecar(raw), EncodeSidecar(compressed)};
+}
+
+// The input is a string with a StoredStamps message, and then the file of stamps. It also serves as
+// the stamps of a batch.
+bool FuzzStamps(std::string_view bytes) {
+  constexpr uint64_t kLength = 20'000;
+  TimeIndex index;
+  index.AddBatch(0, kLength, 300, ChangeStamps(bytes, kLength, [](uint64_t ms) { return ms; }));
+  CHECK_EQ(index.length(), kLength);
+  ByteReader reader(bytes);
+  v1::StoredStamps stored;
+  if (!stored.ParseFromString(std::string(reader.String()))) return false;
+  const std::string file(reader.Bytes(reader.left()));
+  const auto read = [&file](uint64_t position, size_t length) {
+    return file.substr(std::min<uint64_t>(position, file.size()), length);
+  };
+  uint64_t position = 0;
+  for (v1::StoredStamps::Block& block : *stored.mutable_blocks()) {
+    block.set_crc32c(Crc32c(read(position, block.stored_bytes())));
+    position += block.stored_bytes();
+  }
+  index.SetStamps(stored);
+  AttachStampFile(index.stamps(), read);
+  v1::TimeQuery query;
+  query.set_since_ms(251'000);
+  query.set_until_ms(253'000);
+  const v1::TimeSelection selection = SelectByTime(index, 0, kLength, query);
+  CHECK(std::ranges::is_sorted(selection.ends()) && selection.end() <= kLength);
+  index.TruncateTo(kLength / 8);
+  CHECK(PackStampBlocks(index.stamps()).ok());
+  return TimeCursor(index).At(0).written_ms > kLostStamp;
+}
+
+std::vector<std::string> StampsSeeds() {
+  TimeIndex index;
+  for (uint64_t i = 1; i <= StampIndex::kBlockStamps + 5; ++i)
+    index.Extend(i, 300, /*exact=*/true, 250'000 + i);
+  const PackedStamps blocks = PackStampBlocks(index.stamps()).value();
+  std::string bytes;
+  ByteWriter(bytes).String(index.EncodeStamps().SerializeAsString());
+  return {bytes + blocks.bytes};
 }
 
 bool FuzzStoreIdentity(std::string_view bytes) {
@@ -165,7 +211,8 @@ FuzzTarget SidecarTarget() {
            {"scrub", ScrubSeeds, FuzzScrub, RepairTrailingCrc},
            {"position", PositionSeeds, FuzzPosition, RepairTrailingCrc},
            {"file-name", FileNameSeeds, FuzzFileName},
-           {"manifest", ManifestSeeds, FuzzManifest, RepairTrailingCrc}}};
+           {"manifest", ManifestSeeds, FuzzManifest, RepairTrailingCrc},
+           {"stamps", StampsSeeds, FuzzStamps}}};
 }
 
 }  // namespace appendfs

@@ -79,6 +79,7 @@ class ClientNode::SimAppendStream final : public AppendStream,
       batch.payload = Buffer::From(std::string(from.payload.view()));
       batch.crc32c = from.crc32c;
       batch.closes = from.closes;
+      batch.stamps = from.stamps;
       batch.intact = Crc32c(batch.payload.view()) == from.crc32c;
       if (world_.network.faults.corrupt > 0 && world_.kernel.Chance(world_.network.faults.corrupt))
         batch.intact = false;

@@ -210,6 +210,17 @@ void InvariantChecker::CheckTimes(ServerNode& server, ChunkHandle handle, uint64
     if (!span.exact || chunk.seconds[begin] != span.second || chunk.seconds[end - 1] != span.second)
       return Fail(handle, server.host.name, " has another time for the bytes from ", begin);
   }
+  TimeCursor cursor(*index);
+  for (uint64_t at = from; at < to;) {
+    const TimeIndex::Span span = cursor.At(at);
+    const uint64_t end = std::min(to, span.end);
+    if (chunk.stamps.size() < end) chunk.stamps.resize(end, span.written_ms);
+    if (span.written_ms <= kLostStamp ||
+        !std::all_of(&chunk.stamps[at], chunk.stamps.data() + end,
+                     [&span](uint64_t ms) { return ms == span.written_ms; }))
+      return Fail(handle, server.host.name, " has another stamp for the bytes from ", at);
+    at = end;
+  }
   const std::map<uint64_t, ChunkHandle>& file = files_[chunk.inode];
   const auto next = file.lower_bound(chunk.base_offset);
   if (from > 0 || next == file.begin()) return;
@@ -410,6 +421,8 @@ void InvariantChecker::Merged(const v1::MergeChunksOp& op) {
       chunk.parsed = length + part.parsed;
       chunk.committed += part.committed;
     }
+    if (chunk.stamps.size() == length)
+      chunk.stamps.insert(chunk.stamps.end(), part.stamps.begin(), part.stamps.end());
     if (chunk.seconds.size() == length)
       chunk.seconds.insert(chunk.seconds.end(), part.seconds.begin(), part.seconds.end());
     length += *part.sealed;

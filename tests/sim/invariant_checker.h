@@ -96,6 +96,7 @@ class InvariantChecker {
     uint64_t log_offset = 0;  // of the chunk's file
     std::string committed;
     std::vector<uint64_t> seconds;  // the append time of each committed byte that was compared
+    std::vector<uint64_t> stamps;   // likewise
     uint64_t claimed = 0;           // durable on a quorum and committed by a primary
     uint64_t parsed = 0;            // bytes passed to History
     Epoch epoch;                    // in the master's log

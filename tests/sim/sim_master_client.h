@@ -35,6 +35,8 @@ class SimMasterClient final : public MasterClient {
   APPENDFS_FOR_EACH_BLOCKING_RPC(APPENDFS_DEFINE_CALL)
 #undef APPENDFS_DEFINE_CALL
 
+  std::optional<uint64_t> ClusterNanos() const override { return clock_.WallNanos(); }
+
   void OpenTail(const v1::OpenTailRequest& request, Duration deadline,
                 absl::AnyInvocable<void(Result<v1::Chunk>) &&> done) override {
     MasterNode& master = connection_.to();

@@ -183,7 +183,7 @@ absl::Status Checkpointer::CheckpointInSteps(std::vector<ChunkHandle> handles) {
 // durable before the sidecars that describe them.
 absl::StatusOr<size_t> Checkpointer::CheckpointReplicas(std::span<const ChunkHandle> handles) {
   APPENDFS_RETURN_IF_ERROR(store_.CheckIsOurs());
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Sidecar> sidecars, WriteAllData(handles));
+  APPENDFS_ASSIGN_OR_RETURN(std::vector<Sidecar> sidecars, WriteAllData(handles));
   APPENDFS_RETURN_IF_ERROR(WriteSidecars(sidecars));
   size_t grown = 0;
   absl::MutexLock lock(&store_.mutex);
@@ -225,7 +225,7 @@ absl::StatusOr<std::vector<Sidecar>> Checkpointer::WriteAllData(
   return sidecars;
 }
 
-absl::Status Checkpointer::WriteSidecars(const std::vector<Sidecar>& sidecars) {
+absl::Status Checkpointer::WriteSidecars(std::vector<Sidecar>& sidecars) {
   APPENDFS_RETURN_IF_ERROR(TryEachIndex(
       sidecars.size(), store_.options.sync_threads,
       [&](size_t i) { return store_.FailUnlessFull(syncer_.WriteSidecar(sidecars[i])); }));

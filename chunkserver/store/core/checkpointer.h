@@ -47,7 +47,7 @@ class Checkpointer {
   // them.
   absl::StatusOr<std::vector<Sidecar>> WriteAllData(std::span<const ChunkHandle> handles);
   absl::Status WriteData(ChunkHandle handle, Written& written);
-  absl::Status WriteSidecars(const std::vector<Sidecar>& sidecars);
+  absl::Status WriteSidecars(std::vector<Sidecar>& sidecars);
   absl::Status WriteManifest();
 
   StoreState& store_;

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "chunkserver/store/compressed/stamp_blocks.h"
 #include "chunkserver/store/journal/read_plan.h"
 #include "chunkserver/store/journal/record.h"
 #include "chunkserver/store/layout.h"
@@ -96,11 +97,22 @@ absl::Status FileSyncer::SyncFanOuts(const FanOuts& fan_outs) {
   });
 }
 
-absl::Status FileSyncer::WriteSidecar(Sidecar sidecar) {
+absl::Status FileSyncer::WriteStamps(ChunkHandle handle, StampIndex& stamps) {
+  APPENDFS_ASSIGN_OR_RETURN(const PackedStamps packed, PackStampBlocks(stamps));
+  if (packed.bytes.empty()) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(auto file, store_.fs.Open(layout::StampsPath(store_.directory, handle),
+                                                      FileSystem::OpenMode::kCreateOrOpen));
+  APPENDFS_RETURN_IF_ERROR(file->Write(packed.position, packed.bytes));
+  APPENDFS_RETURN_IF_ERROR(file->Sync());
+  return packed.position == 0 ? SyncFanOuts({layout::FanOutOf(handle)}) : absl::OkStatus();
+}
+
+absl::Status FileSyncer::WriteSidecar(Sidecar& sidecar) {
   if (sidecar.keeps_time_index) {
     APPENDFS_ASSIGN_OR_RETURN(sidecar.time_index, ReadSidecarTimeIndex(store_.fs, store_.directory,
                                                                        sidecar.identity.handle));
   }
+  APPENDFS_RETURN_IF_ERROR(WriteStamps(sidecar.identity.handle, sidecar.time_index.stamps()));
   const std::string path = layout::SidecarPath(store_.directory, sidecar.identity.handle);
   const std::string temporary = StrCat(path, ".tmp");
   APPENDFS_ASSIGN_OR_RETURN(auto file,

@@ -29,10 +29,12 @@ class FileSyncer {
   // written again.
   void RewriteLost();
   // Writes and syncs a sidecar. Its directory entry is durable only after SyncFanOuts.
-  absl::Status WriteSidecar(Sidecar sidecar);
+  // It first writes the new blocks of stamps, and records them in `sidecar`.
+  absl::Status WriteSidecar(Sidecar& sidecar);
   absl::Status SyncFanOuts(const FanOuts& fan_outs);
 
  private:
+  absl::Status WriteStamps(ChunkHandle handle, StampIndex& stamps);
   // Verifies the data written since the last successful sync, bypassing the page cache.
   absl::Status ReadBack(ChunkHandle handle);
 

@@ -101,8 +101,7 @@ GroupCommitter::SpaceNeeded GroupCommitter::SpaceNeededFor(const JournalRecord& 
   const AppendBatch& batch = append->batch;
   const uint64_t payload = batch.payload.size();
   if (in_place_.IsEligible(batch))
-    return {
-        .bytes = InPlaceRecordBytes(batch.offset, payload), .payload = payload, .in_place = true};
+    return {.bytes = InPlaceRecordBytes(batch, payload), .payload = payload, .in_place = true};
   return {.bytes = GroupBytes(record),
           .payload = payload,
           .other_group = in_place_.IsEligibleInNextGroup(batch)};

@@ -76,6 +76,8 @@ absl::Status ReplicaDeleter::RemoveChunkFiles(ChunkHandle handle) {
     if (store_.replicas.contains(handle)) return absl::OkStatus();
   }
   store_.files.Evict(handle);
+  // The stamps go first, because a restart finds leftovers by their chunk file.
+  APPENDFS_RETURN_IF_ERROR(RemoveChunkFile(handle, layout::StampsPath(store_.directory, handle)));
   APPENDFS_RETURN_IF_ERROR(RemoveChunkFile(handle, layout::DataPath(store_.directory, handle)));
   return RemoveChunkFile(handle, layout::CompressedPath(store_.directory, handle));
 }

@@ -8,6 +8,7 @@
 
 #include "chunkserver/store/compressed/compressed_file.h"
 #include "chunkserver/store/compressed/frame_reader.h"
+#include "chunkserver/store/compressed/stamp_blocks.h"
 #include "chunkserver/store/journal/read_plan.h"
 #include "chunkserver/store/layout.h"
 #include "chunkserver/store/sidecar.h"
@@ -173,14 +174,31 @@ absl::StatusOr<ReadResult> ReplicaFileReader::Salvage(ChunkHandle handle, uint64
   return result;
 }
 
+TimeIndex ReplicaFileReader::WithStampFile(ChunkHandle handle, TimeIndex index) const {
+  if (index.stamps().blocks().empty()) return index;
+  AttachStampFile(index.stamps(), [&fs = store_.fs, handle,
+                                   path = layout::StampsPath(store_.directory, handle)](
+                                      uint64_t position, size_t length) {
+    std::optional<std::string> bytes(std::string(length, '\0'));
+    const auto file = fs.Open(path, FileSystem::OpenMode::kRead);
+    const absl::Status read =
+        file.ok() ? (*file)->Read(position, bytes->data(), length).status() : file.status();
+    if (read.ok()) return bytes;
+    LOG_EVERY_N(WARNING, 1000) << "chunk=" << handle << " cannot read its stamps: " << read;
+    return std::optional<std::string>();
+  });
+  return index;
+}
+
 TimeIndex ReplicaFileReader::SalvageTimeIndex(ChunkHandle handle) {
   {
     absl::MutexLock lock(&store_.mutex);
     const std::shared_ptr<StoredReplica> replica = store_.Find(handle);
     if (!replica) return {};
-    if (const TimeIndex* index = replica->time_index()) return *index;
+    if (const TimeIndex* index = replica->time_index()) return WithStampFile(handle, *index);
   }
-  return ReadSidecarTimeIndex(store_.fs, store_.directory, handle).value_or(TimeIndex());
+  return WithStampFile(
+      handle, ReadSidecarTimeIndex(store_.fs, store_.directory, handle).value_or(TimeIndex()));
 }
 
 // --- Scrubbing ---------------------------------------------------------------------------
@@ -225,7 +243,7 @@ absl::StatusOr<TimeIndex> ReplicaFileReader::ReadTimeIndex(ChunkHandle handle) {
   {
     absl::MutexLock lock(&store_.mutex);
     APPENDFS_ASSIGN_OR_RETURN(const auto replica, store_.FindUndamaged(handle));
-    if (const TimeIndex* index = replica->time_index()) return *index;
+    if (const TimeIndex* index = replica->time_index()) return WithStampFile(handle, *index);
     state = replica->State(/*with_dedup_table=*/false);
   }
   APPENDFS_ASSIGN_OR_RETURN(TimeIndex index,
@@ -236,7 +254,7 @@ absl::StatusOr<TimeIndex> ReplicaFileReader::ReadTimeIndex(ChunkHandle handle) {
     APPENDFS_RETURN_IF_ERROR(store_.FindUndamaged(handle).status());
     index.ExtendInexact(state.durable_length, state.mtime_ns);
   }
-  return index;
+  return WithStampFile(handle, std::move(index));
 }
 
 absl::Status ReplicaFileReader::VerifySidecar(ChunkHandle handle) {

@@ -30,6 +30,8 @@ class ReplicaFileReader {
   absl::Status VerifySidecar(ChunkHandle handle);
 
  private:
+  // Returns the index with a source for each block of stamps. The sources read only on demand.
+  TimeIndex WithStampFile(ChunkHandle handle, TimeIndex index) const;
   StoreState& store_;
 };
 

@@ -15,7 +15,9 @@ enum class Type : uint8_t {
   kDamage = 6,
   kInPlace = 7,
 };
-constexpr uint8_t kSealFlag = 1;
+constexpr uint8_t kSealFlag = 1, kStampsFlag = 2;
+
+uint8_t FlagsOf(const AppendBatch& batch) { return batch.stamps.empty() ? 0 : kStampsFlag; }
 
 // Writes the fixed header of a record. The destructor fills in the length of the body.
 class RecordWriter {
@@ -60,6 +62,7 @@ void EncodeBatch(RecordWriter& record, const AppendBatch& batch, uint32_t length
   record->U64(batch.sequence.value());
   record->U64(batch.mtime_ns);
   record->U64(committed_length);
+  if (!batch.stamps.empty()) record->String(batch.stamps);
 }
 
 // A decoded append. `length` is a separate field because the payload is not part of the record.
@@ -69,7 +72,7 @@ struct Batch {
   uint64_t committed_length = 0;
 };
 
-Batch DecodeBatch(ChunkHandle handle, ByteReader& body) {
+Batch DecodeBatch(ChunkHandle handle, uint8_t flags, ByteReader& body) {
   Batch decoded;
   AppendBatch& batch = decoded.batch;
   batch.handle = handle;
@@ -81,17 +84,18 @@ Batch DecodeBatch(ChunkHandle handle, ByteReader& body) {
   batch.sequence = Sequence(body.U64());
   batch.mtime_ns = body.U64();
   decoded.committed_length = body.U64();
+  if (flags & kStampsFlag) batch.stamps = body.String();
   return decoded;
 }
 
 void Encode(const AppendRecord& append, std::string& out) {
-  RecordWriter record(out, Type::kAppend, append.batch.handle);
+  RecordWriter record(out, Type::kAppend, append.batch.handle, FlagsOf(append.batch));
   EncodeBatch(record, append.batch, static_cast<uint32_t>(append.batch.payload.size()),
               append.committed_length);
 }
 
 void Encode(const InPlaceRecord& append, std::string& out) {
-  RecordWriter record(out, Type::kInPlace, append.batch.handle);
+  RecordWriter record(out, Type::kInPlace, append.batch.handle, FlagsOf(append.batch));
   EncodeBatch(record, append.batch, append.length, append.committed_length);
   for (uint32_t checksum : append.parts) record->U32(checksum);
 }
@@ -173,7 +177,7 @@ absl::StatusOr<std::vector<JournalRecord>> DecodeRecords(std::string_view sectio
         break;
       }
       case Type::kAppend: {
-        Batch decoded = DecodeBatch(handle, body);
+        Batch decoded = DecodeBatch(handle, flags, body);
         decoded.batch.payload = payload.Slice(payload_at, decoded.length);
         payload_at += decoded.length;
         parsed = payload_at <= payload.size();
@@ -181,7 +185,7 @@ absl::StatusOr<std::vector<JournalRecord>> DecodeRecords(std::string_view sectio
         break;
       }
       case Type::kInPlace: {
-        Batch decoded = DecodeBatch(handle, body);
+        Batch decoded = DecodeBatch(handle, flags, body);
         InPlaceRecord append{.batch = std::move(decoded.batch),
                              .length = decoded.length,
                              .committed_length = decoded.committed_length};
@@ -225,11 +229,9 @@ uint64_t GroupBytes(const JournalRecord& record) {
   struct Visitor {
     uint64_t operator()(const CreateReplica& r) { return kFixed + r.dedup_table.ByteSizeLong(); }
     uint64_t operator()(const AppendRecord& r) {
-      return kAppendRecordBytes + r.batch.payload.size();
+      return AppendRecordBytes(r.batch) + r.batch.payload.size();
     }
-    uint64_t operator()(const InPlaceRecord& r) {
-      return InPlaceRecordBytes(r.batch.offset, r.length);
-    }
+    uint64_t operator()(const InPlaceRecord& r) { return InPlaceRecordBytes(r.batch, r.length); }
     uint64_t operator()(const FenceReplica&) { return kFixed; }
     uint64_t operator()(const ConformRecord& r) {
       return kFixed + r.change.dedup_table.ByteSizeLong();

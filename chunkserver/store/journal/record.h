@@ -46,10 +46,12 @@ const AppendBatch* BatchOf(const JournalRecord& record);
 
 // Appends the record, without an append's payload, to `out`.
 void EncodeRecord(const JournalRecord& record, std::string& out);
-// The number of bytes that EncodeRecord adds for an append.
-inline constexpr uint64_t kAppendRecordBytes = 16 + 7 * 8;
-inline uint64_t InPlaceRecordBytes(uint64_t offset, uint64_t length) {
-  return kAppendRecordBytes + CountParts(offset, length) * sizeof(uint32_t);
+// Return the number of bytes that EncodeRecord adds for an append.
+inline uint64_t AppendRecordBytes(const AppendBatch& batch) {
+  return 16 + 7 * 8 + (batch.stamps.empty() ? 0 : sizeof(uint32_t) + batch.stamps.size());
+}
+inline uint64_t InPlaceRecordBytes(const AppendBatch& batch, uint64_t length) {
+  return AppendRecordBytes(batch) + CountParts(batch.offset, length) * sizeof(uint32_t);
 }
 
 // Returns the size of the record and its payload in a group. It is exact for appends and an upper

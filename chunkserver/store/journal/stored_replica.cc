@@ -1,6 +1,7 @@
 #include "chunkserver/store/journal/stored_replica.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "common/str_cat.h"
@@ -20,6 +21,7 @@ StoredReplica::StoredReplica(const Sidecar& sidecar)
       stored_bytes_(sidecar.stored_bytes),
       sequence_(sidecar.sequence),
       checkpointed_(sidecar.sequence),
+      delay_seconds_(sidecar.delay_seconds),
       sealed_(sidecar.sealed),
       damaged_(sidecar.damaged),
       has_sidecar_(true),
@@ -32,7 +34,17 @@ StoredReplica::StoredReplica(const Sidecar& sidecar)
 }
 
 void StoredReplica::EvictTimeIndex(const Sidecar& sidecar) {
-  if (sealed_ && sidecar.sealed && time_index_ && time_index_->span_count() > kMaxResidentTimeSpans)
+  if (!time_index_) return;
+  // A block that was replaced after a truncation has another source.
+  for (auto [block, written] :
+       std::views::zip(time_index_->stamps().blocks(), sidecar.time_index.stamps().blocks())) {
+    if (block.source != written.source && block.source) break;
+    if (block.source)
+      block = {block.end, block.times, nullptr, written.stored_bytes, written.crc32c};
+  }
+  delay_seconds_ = time_index_->delay_seconds();
+  if (sealed_ && sidecar.sealed &&
+      std::max(time_index_->span_count(), time_index_->stamps().count()) > kMaxResidentTimeSpans)
     time_index_.reset();
 }
 
@@ -60,7 +72,8 @@ void StoredReplica::Grow(const AppendBatch& batch, uint32_t bytes, const PartChe
   checksums_.Append(bytes, parts);
   mtime_ns_ = batch.mtime_ns;
   if (batch.has_exact_time())
-    time_index_->Extend(length(), TimeIndex::SecondOf(batch.mtime_ns), /*exact=*/true);
+    time_index_->AddBatch(batch.offset, length(), TimeIndex::SecondOf(batch.mtime_ns),
+                          batch.stamps);
   else
     time_index_->ExtendInexact(length(), batch.mtime_ns);
   DedupTable& dedup_table = dedup_table_.Unpack();
@@ -160,6 +173,8 @@ ReplicaState StoredReplica::State(bool with_dedup_table) const {
   state.mtime_ns = mtime_ns_;
   state.stored_bytes = stored_bytes_;
   state.time_spans = time_index_ ? time_index_->span_count() : 0;
+  state.stamps = time_index_ ? time_index_->stamps().count() : 0;
+  state.delay_seconds = time_index_ ? time_index_->delay_seconds() : delay_seconds_;
   if (with_dedup_table) state.dedup_table = dedup_table_.ToProto();
   return state;
 }

@@ -110,7 +110,8 @@ class StoredReplica {
  private:
   void Grow(const AppendBatch& batch, uint32_t bytes, const PartChecksums& parts,
             uint64_t sequence);
-  // Frees the time index if it is large, final and in `sidecar`, which has been written.
+  // Frees the blocks of stamps that were written with `sidecar`, and the whole time index if it is
+  // large and final.
   void EvictTimeIndex(const Sidecar& sidecar);
 
   ReplicaIdentity identity_;
@@ -133,7 +134,8 @@ class StoredReplica {
   uint64_t sequence_ = 0;      // last journal group that changed the replica
   uint64_t checkpointed_ = 0;  // last journal group included in the sidecar
 
-  // The flags are adjacent to avoid padding.
+  // These are adjacent to avoid padding.
+  uint32_t delay_seconds_ = 0;  // of the time index, while that is only in the sidecar file
   bool sealed_ = false;
   bool damaged_ = false;
   bool in_doubt_ = false;

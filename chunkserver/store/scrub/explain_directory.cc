@@ -123,6 +123,8 @@ class Explainer {
       case layout::ChunkFileName::Kind::kData: return Data(path, parsed->handle, "raw bytes");
       case layout::ChunkFileName::Kind::kCompressed:
         return Data(path, parsed->handle, "compressed bytes (readable with zstd -d)");
+      case layout::ChunkFileName::Kind::kStamps:
+        return Data(path, parsed->handle, "bytes of the times at which its lines were written");
       case layout::ChunkFileName::Kind::kSidecar: return OfSidecar(path, parsed->handle);
     }
   }

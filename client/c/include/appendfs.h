@@ -198,11 +198,11 @@ void appendfs_interruption_free(appendfs_interruption* interruption);
 appendfs_follower* appendfs_follow_name(appendfs_client* client, const char* path, uint64_t from,
                                         char delimiter);
 
-/* Returns the offset of the first record that was appended at `time_ns` or later, or the size of
- * the file if there is none. `time_ns` counts from the Unix epoch, and is rounded down to a second.
- * Among bytes that were stored without a time index, the result may be too early. If `latest` is
- * not NULL, it receives the highest offset that the record may have; that equals the result if the
- * result is exact. */
+/* Returns the offset of the first record that was written at `time_ns` or later, or the size of the
+ * file if there is none. Older records that arrived late may follow it. `time_ns` counts from the
+ * Unix epoch, and is rounded down to a millisecond. Among bytes whose times are lost, the result
+ * may be too early. If `latest` is not NULL, it receives the highest offset that the record may
+ * have; that equals the result if the result is exact. */
 int64_t appendfs_offset_at_time(appendfs_file* file, int64_t time_ns, uint64_t* latest);
 
 /* --- since interface 4 ----------------------------------------------------------------------- */

@@ -423,8 +423,8 @@ void ChunkRecovery::Settle() {
     actions_.push_back(LogReopen{epoch_, agreed_.durable_length, agreed_.mtime_ns});
   } else {
     state_ = State::kParking;
-    actions_.push_back(
-        LogPark{epoch_, agreed_.durable_length, agreed_.crc32c, agreed_.mtime_ns, agreed_.memory});
+    actions_.push_back(LogPark{epoch_, agreed_.durable_length, agreed_.crc32c, agreed_.mtime_ns,
+                               agreed_.memory, agreed_.delay_seconds});
   }
 }
 
@@ -438,6 +438,7 @@ void ChunkRecovery::ProposeSeal() {
                forced_,
                {},
                {}};
+  seal.delay_seconds = agreed_.delay_seconds;
   for (const Replica& replica : replicas_)
     if (replica.member)
       (replica.fence == Fence::kAnswered ? seal.answered : seal.missing).push_back(replica.server);

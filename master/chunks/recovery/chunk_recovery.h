@@ -88,6 +88,7 @@ class ChunkRecovery {
     // The members that did and did not respond to the fence. Recorded for a forced seal.
     std::vector<ServerId> answered, missing;
     std::vector<ServerId> unconfirmed{};  // the members that may have other bytes
+    uint32_t delay_seconds = 0;
   };
   // Choose a primary and log ReopenChunkOp, then call OnReopenLogged.
   struct LogReopen {
@@ -102,6 +103,7 @@ class ChunkRecovery {
     uint32_t crc32c = 0;
     uint64_t mtime_ns = 0;
     v1::DedupMemory memory;
+    uint32_t delay_seconds = 0;
   };
   // Open the replica with this primary, or mark it as parked. Then call OnOpenAnswer, unless the
   // recovery has ended.

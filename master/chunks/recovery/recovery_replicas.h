@@ -22,6 +22,7 @@ struct FenceAnswer {
   v1::DedupMemory memory;
   // The replica may have lost acknowledged bytes, so its length says nothing about the chunk's.
   bool in_doubt = false;
+  uint32_t delay_seconds = 0;
 };
 
 // What a recovery knows about a chunk's replicas, and queries over their fence responses.

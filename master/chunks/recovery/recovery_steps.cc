@@ -65,6 +65,7 @@ void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::LogSeal& step,
     *seal.mutable_memory() = LiveDedupTable(cluster_.sessions(), std::move(step.memory));
   if (PLANTED(kForgetOlder)) ForgetBefore(chunk.record.base_offset(), *seal.mutable_memory());
   seal.set_mtime_ns(step.mtime_ns);
+  seal.set_delay_seconds(step.delay_seconds);
   if (step.length == 0)
     for (ServerId server : step.unconfirmed) seal.add_unconfirmed(server.value());
   if (step.forced) {
@@ -86,6 +87,7 @@ void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::LogPark& step) {
   if (!PLANTED(kForgetOnPark))
     *park.mutable_memory() = LiveDedupTable(cluster_.sessions(), std::move(step.memory));
   park.set_mtime_ns(step.mtime_ns);
+  park.set_delay_seconds(step.delay_seconds);
   Log(chunk, std::move(op), &ChunkRecovery::OnParkLogged);
 }
 
@@ -122,8 +124,13 @@ void RecoverySteps::Do(const OpenChunk& chunk, ChunkRecovery::SendFence& step) {
         const absl::Status status = result.status();
         absl::StatusOr<FenceAnswer> answer = FenceAnswer{};
         if (result.ok())
-          answer = FenceAnswer{result->durable_length(), result->crc32c(), result->mtime_ns(),
-                               result->sealed(), std::move(*result->mutable_memory())};
+          answer = FenceAnswer{result->durable_length(),
+                               result->crc32c(),
+                               result->mtime_ns(),
+                               result->sealed(),
+                               std::move(*result->mutable_memory()),
+                               /*in_doubt=*/false,
+                               result->delay_seconds()};
         else
           answer = status;
         with_recovery_(handle, [&](OpenChunk& chunk, ChunkRecovery& recovery) CLUSTER_LOCKED {

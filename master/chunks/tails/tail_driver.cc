@@ -188,6 +188,7 @@ void TailDriver::OnFull(OpenChunk& chunk, const v1::ServerEvent& event) {
   if (end.holders().empty()) return;
   ChunkRecovery::Ended ended{
       {end.length(), end.crc32c(), end.mtime_ns(), /*sealed=*/false, end.memory()}, {}};
+  ended.answer.delay_seconds = end.delay_seconds();
   for (uint64_t holder : end.holders()) ended.holders.emplace_back(holder);
   recovery_driver_.Recover(chunk, "it is full, and all of it is committed", ChunkUse::kFinished,
                            std::move(ended));

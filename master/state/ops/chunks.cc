@@ -4,11 +4,13 @@
 #include <set>
 
 #include "common/log_chain.h"
+#include "common/stamps.h"
 #include "master/state/append_time.h"
 #include "master/state/chunk_objects.h"
 #include "master/state/disk_positions.h"
 #include "master/state/dormant_entries.h"
 #include "master/state/expiry_rules.h"
+#include "master/state/format.h"
 #include "master/state/log_index.h"
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
@@ -80,6 +82,7 @@ absl::Status RecordAppends(const v1::Chunk& chunk, const Request& request, v1::C
   APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord file,
                             GetInodeOrTrashed(operation.tables, InodeId(chunk.inode())));
   AdvanceTimes(file, request.mtime_ns());
+  if constexpr (requires { request.delay_seconds(); }) RaiseDelay(file, request.delay_seconds());
   const uint64_t charged = BytesCharged(file);
   APPENDFS_RETURN_IF_ERROR(RecordGrowth(operation.tables, request.length(), file));
   APPENDFS_RETURN_IF_ERROR(
@@ -281,6 +284,9 @@ absl::Status ApplySealChunk(const v1::SealChunkOp& request, Operation& operation
     v1::Attributes& attributes = *file.mutable_attributes();
     attributes.set_sealed_bytes(attributes.sealed_bytes() + chunk.length());
     AdvanceTimes(file, record.mtime_ns());
+    RaiseDelay(file, request.delay_seconds());
+    // No replica has reported the stamps of bytes that only the archive has.
+    if (chunk.tier() != v1::TIER_LOCAL && AllowsStamps(tables)) RaiseDelay(file, kUnknownDelay);
     file.set_tail_sealed(true);
   }
   APPENDFS_RETURN_IF_ERROR(RecordNewSize(tables, file, charged));

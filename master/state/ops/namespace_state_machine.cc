@@ -33,7 +33,8 @@ absl::Status Dispatch(Operation& operation) {
     case v1::MetaOp::kPurgeOrphans: return ApplyPurgeOrphans(op.purge_orphans(), operation);
     case v1::MetaOp::kStartMaster: return ApplyStartMaster(operation);
     case v1::MetaOp::kRaiseClusterVersion:
-      return RaiseClusterVersion(operation.tables, op.raise_cluster_version());
+      APPENDFS_RETURN_IF_ERROR(RaiseClusterVersion(operation.tables, op.raise_cluster_version()));
+      return FoldLateRanges(operation.tables);
     case v1::MetaOp::kAddServer: return ApplyAddServer(op.add_server(), operation);
     case v1::MetaOp::kReserveHandles: return ApplyReserveHandles(op.reserve_handles(), operation);
     case v1::MetaOp::kSetServer: return ApplySetServer(op.set_server(), operation);

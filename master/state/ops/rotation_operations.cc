@@ -137,6 +137,7 @@ absl::Status ApplyRotate(const v1::RotateOp& request, Operation& operation) {
   successor.mutable_attributes()->set_log_id(log.value());
   successor.mutable_attributes()->set_log_offset(log_offset + size);
   successor.mutable_attributes()->set_log_time_ns(LastAppendNs(file));
+  successor.mutable_attributes()->set_log_delay_seconds(DelayOfLog(file.attributes()));
   successor.set_last_stamp(name.stamp);
   successor.set_directory(parent.value());
   file.set_directory(parent.value());

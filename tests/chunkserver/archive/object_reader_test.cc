@@ -19,7 +19,7 @@ class ObjectReaderTest : public testing::Test {
     while (chunk_.size() < kBegin + bytes) chunk_ += StrCat("request ", random(), " ok\n");
     TimeIndex times;
     times.Extend(kBegin / 2, 10, true);
-    times.Extend(kBegin + 7, 20, true);
+    times.Extend(kBegin + 7, 20, true, /*written_ms=*/19'500);
     times.Extend(chunk_.size() + 1000, 30, true);
     const EncodedObject encoded =
         EncodeObject(kBegin, chunk_.size(), times, [&](uint64_t offset, uint32_t length) {
@@ -77,6 +77,7 @@ TEST_F(ObjectReaderTest, AnyBitIsFlipped_GivesTheRightBytesAndTimes_OrAnError) {
   Encode(300);
   const std::vector<TimeIndex::Span> spans = {{0, 7, 20}, {7, object_.length(), 30}};
   ASSERT_EQ(Open().ReadTimes()->spans(), spans);
+  ASSERT_EQ(TimeCursor(*Open().ReadTimes()).At(0).written_ms, 19'500u);
   for (size_t bit = 0; bit < 8 * stored_.size(); ++bit) {
     stored_[bit / 8] ^= static_cast<char>(1 << bit % 8);
     const absl::StatusOr<std::string> bytes = ReadAll(Open());
@@ -85,6 +86,8 @@ TEST_F(ObjectReaderTest, AnyBitIsFlipped_GivesTheRightBytesAndTimes_OrAnError) {
         << bit;
     const absl::StatusOr<TimeIndex> times = Open().ReadTimes();
     ASSERT_TRUE(!times.ok() || times->spans() == spans) << bit;
+    const uint64_t ms = times.ok() ? TimeCursor(*times).At(0).written_ms : kLostStamp;
+    ASSERT_TRUE(ms == 19'500 || ms == kLostStamp) << bit;
     stored_[bit / 8] ^= static_cast<char>(1 << bit % 8);
   }
 }

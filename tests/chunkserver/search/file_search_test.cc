@@ -88,9 +88,8 @@ TEST(FileSearchTest, Run_RandomCutsAndFailures_AsGrep) {
                       .is_late = random.Below(4) == 0};
     uint64_t begin = 0;
     for (const uint64_t end : RandomEnds(random, text, 0, text.size())) {
-      cluster.AddChunk(
-          end, random.Below(3) > 0 ? RandomEnds(random, text, begin, end) : std::vector<uint64_t>(),
-          /*mtime_ns=*/1);
+      cluster.AddChunk(end, random.Below(3) > 0 ? RandomEnds(random, text, begin, end)
+                                                : std::vector<uint64_t>());
       begin = end;
     }
     std::mutex mutex;
@@ -106,7 +105,6 @@ TEST(FileSearchTest, Run_RandomCutsAndFailures_AsGrep) {
         .invert = random.Below(4) == 0,
         .positions = random.Below(2) == 0,
         .limit = static_cast<uint64_t>(random.Below(3) == 0 ? 3 : 0),
-        .since_ns = static_cast<uint64_t>(random.Below(2)),
         .lines_before = random.Below(5) == 0 ? 2u : 0u,
         .lines_after = random.Below(5) == 0 ? 2u : 0u};
     const auto searches = FileSearch::Create(cluster, search, /*small_file=*/0);
@@ -131,22 +129,17 @@ TEST(FileSearchTest, Run_RandomCutsAndFailures_AsGrep) {
   }
 }
 
-TEST(FileSearchTest, Run_RandomTimeRanges_AsGrepOfTheLinesThatEndInThem) {
-  constexpr uint64_t kSecondNs = 1'000'000'000;
+TEST(FileSearchTest, RunLines_RandomRangesOfRecords_AsGrepOfTheLinesThatEndInThem) {
   for (uint32_t seed = 1; seed <= 200; ++seed) {
     RandomPatterns random(seed);
     SearchedFile cluster(random.Text(1 + random.Below(60)) + "\n");
     const std::string& text = cluster.text();
-    cluster.has_times = true;
     uint64_t begin = 0;
     for (const uint64_t end : RandomEnds(random, text, 0, text.size()))
       cluster.AddChunk(end, RandomEnds(random, text, std::exchange(begin, end), end));
     const auto since = static_cast<uint64_t>(random.Below(static_cast<int>(text.size())));
     const uint64_t until = since + 1 + static_cast<uint64_t>(random.Below(500));
-    const LineSearch search{.patterns = {random.Pattern()},
-                            .positions = true,
-                            .since_ns = since * kSecondNs,
-                            .until_ns = until * kSecondNs};
+    const LineSearch search{.patterns = {random.Pattern()}, .positions = true};
     std::vector<Line> expected = GrepPlainly(text, search);
     std::erase_if(expected, [&](const Line& line) {
       const uint64_t last_byte = line.offset + line.bytes.size() - 1;
@@ -155,9 +148,11 @@ TEST(FileSearchTest, Run_RandomTimeRanges_AsGrepOfTheLinesThatEndInThem) {
     Collected found;
     SearchedFile::Opened file(cluster);
     const auto searches = FileSearch::Create(cluster, search, /*small_file=*/seed % 2 * 1000);
-    ASSERT_TRUE(searches.value()->Run(file, text.size(), found).ok()) << "seed " << seed;
-    for (std::vector<Line>* lines : {&found.lines, &expected})
-      for (Line& line : *lines) line.number = 0;  // the lines before the range are not counted
+    const ByteRange lines =
+        AlignToLines(file, text.size(), {since, std::min<uint64_t>(until, text.size())}).value();
+    ASSERT_TRUE(searches.value()->RunLines(file, lines, found).ok()) << "seed " << seed;
+    for (std::vector<Line>* all : {&found.lines, &expected})
+      for (Line& line : *all) line.number = 0;  // the lines before the range are not counted
     ASSERT_EQ(found.lines, expected) << "seed " << seed;
   }
 }
@@ -203,43 +198,11 @@ TEST(FileSearchTest, Run_ServersPastTheirDeadline_StillMakeProgress) {
   EXPECT_LE(cluster.read_here, Decompressor::kMagicBytes);
 }
 
-// Two old chunks, and a line that ends in a newer one.
-TEST(FileSearchTest, Run_Since_SkipsOldChunksButNotALineThatContinues) {
-  SearchedFile cluster("a1\na2\na3 begins, and ends\na4\n");
-  for (const uint64_t end : {4, 15}) cluster.AddChunk(end);
-  cluster.AddChunk(cluster.text().size(), {}, /*mtime_ns=*/100);
-  const auto search = *FileSearch::Create(cluster, {.patterns = {"a"}, .since_ns = 100}, 0);
-  Collected found;
-  SearchedFile::Opened file(cluster);
-  EXPECT_EQ(*search->Run(file, cluster.text().size(), found), 2u);
-  EXPECT_EQ(found.lines.at(0).bytes, "a3 begins, and ends\n");
-  EXPECT_EQ(found.lines.at(1).bytes, "a4\n");
-}
-
-TEST(FileSearchTest, Run_ShortReadsOfALineThatContinues_LoseNoBytes) {
+TEST(FileSearchTest, AlignToLines_ShortReadsOfALineThatContinues_LoseNoBytes) {
   SearchedFile cluster("a1\na2\na3 begins, and ends\n");
-  cluster.AddChunk(15);
-  cluster.AddChunk(cluster.text().size(), {}, /*mtime_ns=*/100);
   cluster.max_read_bytes = 4;
-  const auto search = *FileSearch::Create(cluster, {.patterns = {"begins"}, .since_ns = 100}, 0);
-  Collected found;
   SearchedFile::Opened file(cluster);
-  ASSERT_EQ(*search->Run(file, cluster.text().size(), found), 1u);
-  EXPECT_EQ(found.lines.at(0).bytes, "a3 begins, and ends\n");
-}
-
-TEST(FileSearchTest, Run_SinceWithContext_SkipsOldChunks) {
-  SearchedFile cluster(std::string(1000, '\n') + "a1\nb\na2\n");
-  cluster.AddChunk(1003);
-  cluster.AddChunk(cluster.text().size(), {}, /*mtime_ns=*/100);
-  const auto search =
-      *FileSearch::Create(cluster, {.patterns = {"a"}, .since_ns = 100, .lines_before = 5}, 0);
-  Collected found;
-  SearchedFile::Opened file(cluster);
-  EXPECT_EQ(*search->Run(file, cluster.text().size(), found), 1u);
-  ASSERT_EQ(found.lines.size(), 2u);
-  EXPECT_EQ(found.lines[0].bytes, "b\n");
-  EXPECT_EQ(found.lines[0].offset, 1003u);
+  EXPECT_EQ(AlignToLines(file, cluster.text().size(), {15, cluster.text().size()})->begin, 6u);
 }
 
 TEST(FileSearchTest, Run_SlowServer_SendsTheFirstLineEarly) {
@@ -335,10 +298,7 @@ TEST(PartJoinerTest, OnPart_LineWithoutEnd_IsTooLong) {
     EXPECT_TRUE(parts.OnPart(first).ok());
     return parts.OnPart(second);
   };
-  SearchedPart old, begun{.is_text = true, .payload = Buffer::From("x")};
-  old.answer.set_too_old(true);
-  SearchedPart behind_old{.offset = 1ull << 30, .is_text = true, .payload = Buffer::From("x\n")};
-  EXPECT_TRUE(HasReason(join(old, behind_old), v1::TOO_LARGE));
+  const SearchedPart begun{.is_text = true, .payload = Buffer::From("x")};
   SearchedPart unread{.offset = 1};
   unread.answer.set_began_unread(true);
   EXPECT_TRUE(HasReason(join(begun, unread), v1::TOO_LARGE));

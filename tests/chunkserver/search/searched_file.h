@@ -22,11 +22,11 @@ class SearchedFile final : public Client {
 
   // Adds a chunk that ends at file offset `end`. For a compressed chunk, `frames` lists the file
   // offsets at which its frames end.
-  void AddChunk(uint64_t end, std::vector<uint64_t> frames = {}, uint64_t mtime_ns = 0) {
+  void AddChunk(uint64_t end, std::vector<uint64_t> frames = {}) {
     const uint64_t begin = chunks_.empty() ? 0 : chunks_.back().end;
     for (uint64_t& frame : frames) frame -= begin;
     chunks_.push_back(
-        {begin, end, mtime_ns,
+        {begin, end,
          std::make_unique<SearchedReplica>(text_.substr(begin, end - begin), frames, bounds)});
   }
 
@@ -36,7 +36,6 @@ class SearchedFile final : public Client {
     return absl::OkStatus();
   };
   uint64_t max_read_bytes = UINT64_MAX;  // longer reads return early, as after a failure
-  bool has_times = false;  // the byte at offset N was appended in second N; otherwise no index
   std::atomic<uint64_t> read_by_servers = 0, read_here = 0;
 
   const std::string& text() const { return text_; }
@@ -48,12 +47,6 @@ class SearchedFile final : public Client {
     if (const absl::Status status = on_request(request); !status.ok()) return status;
     const Chunk& chunk = chunks_.at(request.handle() - 1);
     answer.Clear();
-    if (chunk.mtime_ns < request.since_ns()) {
-      found = Buffer();
-      answer.set_too_old(true);
-      answer.set_searched(request.length());
-      return absl::OkStatus();
-    }
     APPENDFS_RETURN_IF_ERROR(chunk.replica->Search(request, answer, found));
     read_by_servers += answer.read();
     return absl::OkStatus();
@@ -93,14 +86,6 @@ class SearchedFile final : public Client {
     }
     absl::StatusOr<uint64_t> Size() override { return of_.text_.size(); }
     absl::StatusOr<FileStatus> Stat() override { return Refused(); }
-    absl::StatusOr<OffsetBounds> OffsetAtTime(uint64_t time_ns) override {
-      const FileOffset offset(std::min(time_ns / 1'000'000'000, of_.text_.size()));
-      return OffsetBounds{offset, offset};
-    }
-    absl::StatusOr<std::vector<AppendTime>> AppendTimes(FileOffset begin, FileOffset) override {
-      if (!of_.has_times) return Refused();
-      return std::vector<AppendTime>{{begin, begin + 1, begin.bytes()}};
-    }
 
    private:
     SearchedFile& of_;
@@ -148,7 +133,6 @@ class SearchedFile final : public Client {
  private:
   struct Chunk {
     uint64_t begin = 0, end = 0;
-    uint64_t mtime_ns = 0;
     std::unique_ptr<SearchedReplica> replica;
   };
   static absl::Status Refused() { return MakeError(v1::NOT_SUPPORTED, "only searches here"); }

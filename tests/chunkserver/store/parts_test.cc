@@ -127,15 +127,16 @@ TEST(Records, Encode_DecodesToTheSame) {
 TEST(Records, Encode_AnAppend_HasTheSizeItIsCountedWith) {
   std::string section;
   EncodeRecord(AppendRecord{MakeAppend(ChunkHandle(2), 5, "abc"), 4}, section);
-  EXPECT_EQ(section.size(), kAppendRecordBytes);
+  EXPECT_EQ(section.size(), AppendRecordBytes({}));
   for (const auto& [offset, length] :
        {std::pair(0, 65536), {0, 65537}, {65535, 65537}, {1, 65536}}) {
     InPlaceRecord in_place{.batch = MakeAppend(ChunkHandle(2), offset, std::string(length, 'x')),
                            .length = static_cast<uint32_t>(length)};
     in_place.parts = ChecksumParts(offset, in_place.batch.payload.view(), in_place.batch.crc32c);
+    in_place.batch.stamps = std::string(offset % 4, 'x');
     section.clear();
     EncodeRecord(in_place, section);
-    EXPECT_EQ(section.size(), InPlaceRecordBytes(offset, length));
+    EXPECT_EQ(section.size(), InPlaceRecordBytes(in_place.batch, length));
   }
 }
 

@@ -199,7 +199,7 @@ TEST_F(StoreDamageTest, Journal_HeaderGone_IsDetectedByTheNextGroup) {
   Create(kA);
   Append(kA, "lost");
   Append(kA, "last");
-  FlipInJournal("lost", -static_cast<int64_t>(kAppendRecordBytes) - 60);
+  FlipInJournal("lost", -static_cast<int64_t>(AppendRecordBytes({})) - 60);
   Reopen();
   EXPECT_TRUE(State(kA).damaged);
   EXPECT_THAT(State(kA).damage, HasSubstr("missing"));
@@ -245,7 +245,7 @@ TEST_F(StoreDamageTest, Journal_LastGroupFillsItsSegment_IsMarkedInTheNext) {
   MakeSegments();
   const uint64_t segment = options_.segment_bytes;
   // The segment holds the create's group, followed by a group that fills it exactly.
-  const uint64_t room = segment - AlignGroup(1) - GroupHeader::kBytes - kAppendRecordBytes;
+  const uint64_t room = segment - AlignGroup(1) - GroupHeader::kBytes - AppendRecordBytes({});
   Append(kA, std::string(room, 'x'));
   MakeSegments();
   ASSERT_TRUE(core_->MarkIdle().ok());

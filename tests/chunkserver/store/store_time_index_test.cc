@@ -1,5 +1,7 @@
 #include <gtest/gtest.h>
 
+#include <cmath>
+#include <random>
 #include <string>
 #include <vector>
 
@@ -25,6 +27,33 @@ class StoreTimeIndexTest : public StoreCoreTest {
       expected_.push_back({offset, offset + 10, second});
     }
   }
+  // Appends `count` lines, in batches of ten, about 100 a second and of 40 to 300 bytes.
+  void AppendStamped(size_t count) {
+    for (size_t i = 0; i < count; i += 10) {
+      const uint64_t offset = State(kA).durable_length;
+      StampWriter stamps;
+      uint64_t end = offset;
+      for (int line = 0; line < 10; ++line) {
+        const uint64_t bytes = 40 + random_() % 261;
+        stamps.Add(bytes, now_ms_ += std::llround(std::exponential_distribution(0.1)(random_)));
+        stamps_.emplace_back(end += bytes, now_ms_);
+      }
+      AppendBatch batch = MakeAppend(kA, offset, std::string(end - offset, 'x'), ClientId(1),
+                                     Sequence(++sequence_));
+      batch.mtime_ns = (now_ms_ + 7000) * 1'000'000;
+      batch.stamps = stamps.encoded();
+      ASSERT_TRUE(Do(batch).status.ok());
+    }
+  }
+  using Stamps = std::vector<std::pair<uint64_t, uint64_t>>;  // their ends, and milliseconds
+  Stamps ReadStamps(ChunkHandle handle) {
+    const TimeIndex index = core_->ReadTimeIndex(handle).value();
+    Stamps stamps;
+    for (uint64_t at = 0; at < index.stamps().length(); at = stamps.back().first)
+      for (const StampIndex::Stamp& one : index.stamps().StampsAt(at))
+        stamps.emplace_back(one.end, one.ms);
+    return stamps;
+  }
   Spans Index() { return core_->ReadTimeIndex(kA).value().spans(); }
   void WriteSidecarFile(const std::string& bytes) {
     ASSERT_TRUE(fs_.Open(path_, FileSystem::OpenMode::kCreateOrOpen).value()->Truncate(0).ok());
@@ -32,8 +61,89 @@ class StoreTimeIndexTest : public StoreCoreTest {
   }
 
   const std::string path_ = layout::SidecarPath(kDirectory, kA);
+  const std::string stamps_path_ = layout::StampsPath(kDirectory, kA);
   Spans expected_;
+  Stamps stamps_;
+  std::mt19937 random_{1};
+  uint64_t now_ms_ = 1'800'000'000'000, sequence_ = 0;
 };
+
+TEST_F(StoreTimeIndexTest, Stamps_SurviveCrashesAndCompression_AndTakeTwoBytesALine) {
+  for (int round = 0; round < 5; ++round) {
+    AppendStamped(3300);
+    if (round != 2) {
+      ASSERT_TRUE(core_->Checkpoint().ok());
+    }
+    if (round % 2 == 0) CrashAndOpen();
+    ASSERT_EQ(ReadStamps(kA), stamps_) << round;
+  }
+  EXPECT_LE(ReadWholeFile(fs_, stamps_path_)->size(), 2 * 4 * StampIndex::kBlockStamps);
+  const uint32_t delay = State(kA).delay_seconds;
+  EXPECT_TRUE(delay == 7 || delay == 8) << delay;
+  Seal(kA);
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  ASSERT_TRUE(CompressReplica(*core_, kA, Fetch(kA), 100'000).ok());
+  CrashAndOpen();
+  EXPECT_EQ(ReadStamps(kA), stamps_);
+  EXPECT_EQ(State(kA).delay_seconds, delay);
+}
+
+TEST_F(StoreTimeIndexTest, Stamps_TruncatedWithinAStoredBlock_ContinueAfterIt) {
+  AppendStamped(9000);
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  stamps_.resize(3000);
+  ASSERT_TRUE(Do(ConformReplica{.handle = kA, .epoch = Epoch(1), .length = stamps_.back().first})
+                  .status.ok());
+  AppendStamped(5000);
+  CrashAndOpen();
+  ASSERT_EQ(ReadStamps(kA), stamps_);
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  CrashAndOpen();
+  EXPECT_EQ(ReadStamps(kA), stamps_);
+}
+
+TEST_F(StoreTimeIndexTest, Stamps_FileIsDamagedOrGone_CostsOnlyTimes) {
+  AppendStamped(9000);
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  const std::string bytes = Fetch(kA);
+  ASSERT_TRUE(
+      fs_.Open(stamps_path_, FileSystem::OpenMode::kReadWrite).value()->Write(99, "??").ok());
+  constexpr size_t kBlock = StampIndex::kBlockStamps;
+  stamps_.erase(stamps_.begin(), stamps_.begin() + kBlock - 1);
+  stamps_.front().second = kLostStamp;
+  EXPECT_EQ(ReadStamps(kA), stamps_);
+  ASSERT_TRUE(fs_.Remove(stamps_path_).ok());
+  AppendStamped(4000);
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  CrashAndOpen();
+  stamps_.erase(stamps_.begin() + 1, stamps_.begin() + kBlock);
+  stamps_[1].second = kLostStamp;
+  EXPECT_EQ(ReadStamps(kA), stamps_);
+  EXPECT_FALSE(State(kA).damaged);
+  EXPECT_TRUE(Fetch(kA).starts_with(bytes));
+}
+
+TEST_F(StoreTimeIndexTest, Stamps_OfAnImport_GetAFileOfTheirOwn_WhichGoesWithTheReplica) {
+  AppendStamped(9000);
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  const ChunkHandle copy(999);
+  const std::string bytes = Fetch(kA);
+  {
+    const auto import =
+        ReplicaImport::Begin(*core_, MakeCreate(copy).identity, Epoch(2), [](auto task) {
+          return task();
+        }).value();
+    ASSERT_TRUE(import->Write(bytes).ok());
+    import->SetTimeIndex(core_->ReadTimeIndex(kA).value());
+    ASSERT_TRUE(import->Finish(bytes.size(), Crc32c(bytes), 1, {}, /*seal=*/true).ok());
+  }
+  ASSERT_TRUE(Do(DeleteReplica{kA}).status.ok());
+  ASSERT_TRUE(core_->Checkpoint().ok());
+  ASSERT_TRUE(core_->RemoveDeleted().ok());
+  EXPECT_FALSE(*fs_.Exists(stamps_path_));
+  CrashAndOpen();
+  EXPECT_EQ(ReadStamps(copy), stamps_);
+}
 
 TEST_F(StoreTimeIndexTest, Crash_IndexIsRebuiltFromSidecarAndJournal) {
   AppendSeconds(100, 3);

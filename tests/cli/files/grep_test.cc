@@ -63,7 +63,8 @@ TEST_F(GrepTest, EndUnknown_WhatIsCertainIsSearched) {
   client_.nodes.at(client_.Resolve("/web/a")->inode.value()).certain_bytes = 8;
   const std::string error =
       "/web/a: its end could not be confirmed; its first 8 bytes can be read, there may be more\n";
-  const std::string note = InexactTimesWarning("/web/a") + "\n";
+  const std::string note =
+      SummarizeGaps({.files = {{FileWarning::kInexactRange, {"/web/a"}}}}).at(0).text + "\n";
   const LineSearch search{.patterns = {"o"}, .since_ns = 1'000'000'000};
   EXPECT_EQ(Grep({"/web/a"}, {.search = search}), "one\ntwo\n");
   EXPECT_TRUE(result_.failed);

@@ -95,9 +95,10 @@ RacedCommand CatWith(const TimeRange& times, bool recursive = false) {
                                 .times = times,
                                 .fail = [](const absl::Status& why) { ADD_FAILURE() << why; }};
     const Selection selection = SelectLogs(client, paths, options).value();
-    EXPECT_TRUE(selection.gaps.empty());
+    EXPECT_TRUE(selection.gaps.logs.empty());
     for (const SelectedLog& log : selection.logs) {
-      LogReader reader(client, log, times, LogReader::Unit::kRecords);
+      LogReader reader(client, log, times, LogReader::Unit::kRecords,
+                       [](const std::string&, FileWarning) {});
       while (const auto part = reader.Next())
         EXPECT_EQ(CopyRange(part->value().source, part->value().range, print), absl::OkStatus());
     }

@@ -28,7 +28,7 @@ void CheckSelection(ModelLogs& logs, const TimeRange& times) {
       logs.Note("  selected ", file.path, " = ", file.status.inode);
       EXPECT_TRUE(files.insert(file.status.inode).second) << file.path << " is repeated";
     }
-  for (const auto& [path, gap] : selection.gaps)
+  for (const auto& [path, gap] : selection.gaps.logs)
     logs.Note("  gap in ", path, ": log ", gap.log, " from ", gap.begin, " to ", gap.end);
   for (size_t number = 0; number < logs.writes().size(); ++number) {
     const ModelLogs::Write& write = logs.writes()[number];
@@ -37,7 +37,7 @@ void CheckSelection(ModelLogs& logs, const TimeRange& times) {
       continue;
     EXPECT_TRUE(logs.log(write.log).is_disturbed) << "write " << number << " is not selected";
     EXPECT_TRUE(
-        std::ranges::any_of(selection.gaps, [&](auto& one) { return Covers(one.gap, write); }))
+        std::ranges::any_of(selection.gaps.logs, [&](auto& one) { return Covers(one.gap, write); }))
         << "write " << number << " of log " << write.log << " is lost without a gap";
   }
 }

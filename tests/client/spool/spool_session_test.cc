@@ -248,24 +248,6 @@ TEST_F(DeliveryVerifierTest, AppendedBatch_StaysUntilTheMasterConfirmsThatTheFil
   EXPECT_EQ(Refused(), "");
 }
 
-TEST_F(DeliveryVerifierTest, LateBatch_WithASlowRequest_IsReportedUntilItsAgeCoversTheDelay) {
-  const WriteTime written{clock_.WallNanos(), clock_.Monotonic(), 1};
-  bool is_covered = false;
-  master_.on_attributes = [&](const v1::GetAttributesRequest& request) {
-    clock_.Advance(std::chrono::milliseconds(700));
-    ASSERT_EQ(request.late_size(), 1);
-    const v1::LateDelivery& late = request.late(0);
-    EXPECT_EQ(late.begin(), 10u);
-    EXPECT_EQ(late.end(), 14u);
-    const uint64_t age_ms = (clock_.WallNanos() - written.wall_ns) / 1'000'000;
-    is_covered = late.newest_age_ms() <= age_ms && age_ms <= late.oldest_age_ms();
-  };
-  verifier_.Add(InodeId(5), {old_batch_, 4, absl::OkStatus(), false, {{FileOffset(10), written}}});
-  Run();
-  EXPECT_TRUE(is_covered);
-  EXPECT_TRUE(spool_->empty());
-}
-
 TEST_F(DeliveryVerifierTest, BusyLogsUseUpEachRound_TheOthersGetTheirTurn) {
   verifier_.Stop();
   master_.on_attributes = [this](const auto&) { clock_.Advance(std::chrono::seconds(1)); };

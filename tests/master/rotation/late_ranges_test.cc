@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "master/state/log_listing.h"
 #include "master/state/reads.h"
 #include "master/tables/layout.h"
 #include "tests/master/expiry/expiry_fixture.h"
@@ -30,27 +29,41 @@ class LateRangesTest : public ExpiryFixture {
     Add(begin, end, second);
     EXPECT_FALSE(Send(log_).has_error());
   }
-  v1::ListLogsRequest Request(uint64_t since, uint64_t until) const {
-    v1::ListLogsRequest request;
-    request.set_inode(web_);
-    request.add_queries()->set_log_id(log_);
-    request.set_since_ns(NanosOf(since));
-    request.set_until_ns(NanosOf(until));
-    return request;
-  }
-  auto Ranges(const v1::ListLogsRequest& request) {
-    return ListLogs(ns_.tables(), request).value().logs(0).late();
+  // Returns the stored ranges that were written in these seconds.
+  std::vector<v1::LateRange> Ranges(uint64_t since, uint64_t until) {
+    std::vector<v1::LateRange> ranges;
+    const auto add = [&](std::string_view, std::string_view value) {
+      v1::LateRangesRecord row;
+      EXPECT_TRUE(row.ParseFromString(std::string(value)));
+      for (const v1::LateRange& range : row.ranges())
+        if (range.last_written() * 1'000'000'000 >= NanosOf(since) &&
+            range.first_written() * 1'000'000'000 < NanosOf(until))
+          ranges.push_back(range);
+      return true;
+    };
+    EXPECT_TRUE(ns_.tables().Scan(Table::kMeta, layout::kLatePrefix, "", add).ok());
+    return ranges;
   }
   std::string Listed(uint64_t since = 0, uint64_t until = 3600) {
     std::string text;
-    for (const v1::LateRange& range : Ranges(Request(since, until)))
+    for (const v1::LateRange& range : Ranges(since, until))
       text += StrCat(range.begin(), "-", range.end(), " ");
     return text;
   }
   bool Finds(uint64_t offset, uint64_t second) {
-    return std::ranges::any_of(Ranges(Request(second, second + 1)), [&](const auto& range) {
+    return std::ranges::any_of(Ranges(second, second + 1), [&](const auto& range) {
       return range.begin() <= offset && offset < range.end();
     });
+  }
+  void RaiseVersion() {
+    v1::MetaOp op;
+    op.set_raise_cluster_version(layout::kFormatVersion);
+    ASSERT_FALSE(Apply(op).has_error());
+  }
+  // Returns the delays of a file and of the earlier files of its log.
+  std::pair<uint32_t, uint32_t> Delays(const std::string& name) {
+    const v1::Attributes file = GetEntry(ns_.tables(), InodeId(ns_.Find(web_, name)))->attributes();
+    return {file.delay_seconds(), file.log_delay_seconds()};
   }
   // Continues the log in another file of 1,000 bytes, and returns the name of the rotated one.
   std::string Rotate() {
@@ -96,20 +109,34 @@ TEST_F(LateRangesTest, Notes_AreListedUnderTheirSecond_AndRetriesAddNothing) {
   EXPECT_EQ(Listed(7), "");
 }
 
-TEST_F(LateRangesTest, Listing_HasRangesOnlyOnTheFirstPage_AndCountsThem) {
-  for (int i = 0; i < 50; ++i) Note(i, i + 1, i);
-  v1::ListLogsRequest request = Request(0, 50);
-  request.mutable_queries(0)->set_before_offset(1000);
-  EXPECT_TRUE(Ranges(request).empty());
-  for (uint32_t i = 0; i < kMaxPage / 10; ++i) request.add_queries()->set_log_id(log_);
-  EXPECT_LT(ListLogs(ns_.tables(), request)->logs_size(), request.queries_size());
+TEST_F(LateRangesTest, RaisingTheVersion_TurnsThemIntoTheDelaysOfTheirFiles) {
+  const std::string first = Rotate(), second = Rotate();
+  Note(1000, 1010, 3000);
+  Note(1500, 1510, 3500);
+  EXPECT_EQ(Delays(second), std::pair(0u, 0u));
+  RaiseVersion();
+  EXPECT_EQ(CountRows(), 0u);
+  EXPECT_EQ(Delays(first), std::pair(0u, 0u));
+  EXPECT_EQ(Delays(second), std::pair(602u, 0u));
+  EXPECT_EQ(Delays("app.log"), std::pair(0u, 602u));
+}
+
+TEST_F(LateRangesTest, NoteAfterTheRaise_OnlyRaisesDelays_WhichSuccessorsRemember) {
+  RaiseVersion();
+  const std::string first = Rotate();
+  Note(990, 1010, 3501);  // the rotation came during the delivery
+  EXPECT_EQ(CountRows(), 0u);
+  EXPECT_EQ(Delays(first), std::pair(100u, 0u));
+  Note(1020, 1030, 3401);
+  EXPECT_EQ(Delays(Rotate()), std::pair(200u, 100u));
+  EXPECT_EQ(Delays("app.log"), std::pair(0u, 200u));
 }
 
 TEST_F(LateRangesTest, LongOutage_WidensNeighboursEvenly_AndLosesNoSecond) {
   Note(0, 1, 0);
   for (int i = 200; i < 840; ++i) Note(i, i + 1, i);
-  const auto ranges = Ranges(Request(0, 3600));
-  EXPECT_EQ(ranges.size(), kMaxLateRangesPerRow);
+  const auto ranges = Ranges(0, 3600);
+  EXPECT_EQ(ranges.size(), size_t{kMaxLateRangesPerRow});
   for (const v1::LateRange& range : ranges) EXPECT_LE(range.end() - range.begin(), 20u);
   for (int i = 200; i < 840; ++i) EXPECT_TRUE(Finds(i, i)) << i;
   EXPECT_EQ(Listed(0, 200), "0-1 ");

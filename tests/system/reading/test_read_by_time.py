@@ -209,8 +209,14 @@ def test_every_replica_has_the_times_after_repair(
         finally:
             for name in hung:
                 cluster.kill(name, "CONT")
-        times = [datetime.fromisoformat(json.loads(line)["time"]).timestamp() for line in lines]
-        assert [(one - hours.start(0)) // HOUR for one in times] == [1, 1, 2, 2, 3, 3, 3]
+        found = sorted(map(json.loads, lines), key=lambda line: line["offset"])
+
+        def hours_of(field: str) -> list[float]:
+            times = [datetime.fromisoformat(line[field]).timestamp() for line in found]
+            return [(one - hours.start(0)) // HOUR for one in times]
+
+        assert hours_of("arrival") == [1, 1, 2, 2, 3, 3, 3]
+        assert hours_of("time")[:-1] == [1, 1, 2, 2, 3, 3]
 
 
 def write_with_sidecars(cluster: Cluster) -> tuple[str, int, list[Path]]:
@@ -238,7 +244,7 @@ def test_bytes_without_a_time_index_are_printed_with_a_warning(
         sidecar.write_bytes(b"damaged")
     for command in (["cat"], ["tail"], ["grep", "17"], ["cat", "--merge"]):
         done = cluster.cli(*command, "--since", f"@{since}", path)
-        assert done.stdout.endswith("17\n") and "without a time index" in done.stderr
+        assert done.stdout.endswith("17\n") and "times of some lines are" in done.stderr
 
 
 @pytest.mark.slow

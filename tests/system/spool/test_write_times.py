@@ -1,7 +1,6 @@
-"""Lines that waited in a spool are found under the second in which they were written."""
+"""Lines that waited in a spool are found under the millisecond in which they were written."""
 
 import os
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,6 +8,7 @@ import pytest
 
 from cluster import Cluster
 from harness.offline_host import OfflineHost
+from harness.timeline import at, now_ms
 from tools import wait_until
 
 
@@ -30,9 +30,9 @@ def test_write_times_survive_a_daemon_kill_and_a_reboot(host: OfflineHost) -> No
     written: list[tuple[str, str, int, int]] = []
 
     def write(descriptor: int, path: str, line: str) -> None:
-        since = int(time.time())
+        since = now_ms() - 1
         os.write(descriptor, f"{line}\n".encode())
-        written.append((path, line, since, int(time.time()) + 1))
+        written.append((path, line, since, now_ms() + 2))
 
     with open(host.point / "app.log", "ab") as log:
         os.write(log.fileno(), b"started\n")
@@ -51,9 +51,9 @@ def test_write_times_survive_a_daemon_kill_and_a_reboot(host: OfflineHost) -> No
         with open(host.point / name, "ab") as log:
             write(log.fileno(), f"/{name}", "after the reboot")
             os.fsync(log.fileno())
-    wait_until(lambda: time.time() >= written[-1][3] + 1)
+    wait_until(lambda: now_ms() >= written[-1][3] + 1000)
     cluster.start()
     host.await_drained()
 
     for path, line, since, until in written:
-        assert line in cluster.cli("cat", f"--since=@{since}", f"--until=@{until}", path).stdout
+        assert line in cluster.cli("cat", "--since", at(since), "--until", at(until), path).stdout

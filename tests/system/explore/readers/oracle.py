@@ -19,7 +19,7 @@ RETRY_NOTICE = "read failed, trying elsewhere"
 COPIES_NOTICE = "the selected copies have"
 ROTATED_HINT = re.compile(r"([^/ ]+): has rotated files, which were left out")
 RENAMED_HINT = re.compile(r"([^/ ]+): was left out, because it is not known")
-OUTAGE_NOTICE = re.compile(r"spool|delivered|the cluster")
+OUTAGE_NOTICE = re.compile(r"were written before it|the cluster")
 COMPRESSION_NOTICE = re.compile(r"\.gz: (?!lines may be missing).*(compressed|decoded)")
 
 
@@ -161,7 +161,8 @@ class Verdict:
             is_required = file in required and not (file.is_imported and query.has_range)
             for line in (line for line in file.lines if query.word in line.text):
                 is_in_range = query.since <= line.time < query.until
-                if is_in_range or file.is_compressed or file.is_imported or line.is_late:
+                may_arrive_in_range = line.is_late and query.until == math.inf
+                if is_in_range or file.is_compressed or file.is_imported or may_arrive_in_range:
                     self._allowed.add(line)
                 if is_in_range and is_required and (query.follows or line.step <= query.step):
                     self._required.add(line)

@@ -1,0 +1,52 @@
+#include "client/append/stamper.h"
+
+#include <chrono>
+
+#include "common/agreed_clock.h"
+#include "common/stamps.h"
+
+namespace appendfs {
+
+std::string Stamper::ForSending(std::span<const AppendCompletion::Record> records, uint64_t bytes) {
+  const Origin origin = origin_ ? origin_() : Origin();
+  return origin.is_agreed ? Encode(records, bytes, origin.wall_ns) : "";
+}
+
+std::string Stamper::ForSpool(std::span<const AppendCompletion::Record> records, uint64_t bytes,
+                              WriteTime& written) {
+  if (!origin_) return "";
+  const Origin origin = origin_();
+  written.is_by_own_clock = !origin.is_agreed;
+  return Encode(records, bytes, origin.wall_ns);
+}
+
+std::string Stamper::FromSpool(const std::string& stamps, uint64_t bytes,
+                               const WriteTime& written) const {
+  const Origin origin = origin_ ? origin_() : Origin();
+  if (!origin.is_agreed) return "";
+  if (!written.is_by_own_clock) return stamps;
+  const Duration error(static_cast<int64_t>(written.wall_ns - origin.wall_ns) -
+                       written.monotonic.count());
+  if (std::chrono::abs(error) <= AgreedClock::kMaxSkew) return stamps;
+  const auto error_ms = static_cast<uint64_t>(error / std::chrono::milliseconds(1));
+  return ChangeStamps(stamps, bytes, [error_ms](uint64_t ms) { return ms - error_ms; });
+}
+
+std::string Stamper::Encode(std::span<const AppendCompletion::Record> records, uint64_t bytes,
+                            uint64_t origin_ns) {
+  // A small step back comes from the clocks, and would swap a writer's lines in a merge.
+  constexpr uint64_t kMaxIgnoredStepMs = 2000;
+  StampWriter stamps;
+  uint64_t begin = 0;
+  for (const AppendCompletion::Record& record : records) {
+    const uint64_t ms = (origin_ns + static_cast<uint64_t>(record.queued_at.count())) / 1'000'000;
+    if (ms <= last_ms_ && last_ms_ - ms < kMaxIgnoredStepMs) continue;
+    if (record.start > begin)
+      stamps.Add(record.start - std::exchange(begin, record.start), last_ms_);
+    last_ms_ = ms;
+  }
+  stamps.Add(bytes - begin, last_ms_);
+  return std::move(stamps).Take();
+}
+
+}  // namespace appendfs
