@@ -31,10 +31,11 @@ class LoggerMount:
 def logger_mount(
     cluster: Cluster, name: str, directory: str = "", identity: str = "mount1", options: str = "rw",
     program: Path = STAGE / "sbin" / "mount.appendfs", versions: str = "",
+    settings: dict[str, str] | None = None,
 ) -> Iterator[LoggerMount]:
     """Runs in the foreground, so that it dies with the test and logs beside the servers. With
     `versions`, it emulates a release with these wire versions."""
-    variables = environment(**cluster.identity(identity))
+    variables = environment(**cluster.identity(identity), **settings or {})
     if versions:
         program = EMULATING_APPENDFS.with_name("mount.appendfs")
         variables["APPENDFS_PROTOCOL"] = versions

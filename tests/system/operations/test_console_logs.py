@@ -1,6 +1,7 @@
 """The console during an incident: whole logs, excluding, pausing, downloading and colors."""
 
 import json
+import os
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -10,10 +11,14 @@ from urllib.parse import parse_qs, urljoin, urlparse
 import pytest
 
 from harness.console import MARKUP, Console, check_page, console_of, resize, shown
+from harness.fleet import Fleet
 from harness.here import Here
 from harness.joined_host import JoinedHost, invite_hosts
+from harness.logs import opened, write_synced
+from harness.outages import outage
+from harness.timeline import to_ms
 from harness.whole_logs import app_log, rotated
-from tools import wait_until
+from tools import next_second, wait_until
 
 
 @pytest.fixture(name="console")
@@ -157,3 +162,31 @@ def test_browser_shows_which_host_wrote_a_line(here: Here, console: Console, bro
     browser.find_element("link text", "web2").click()
     wait_until(lambda: "2 matching lines; 1 file" in shown(browser, "#progress"))
     assert texts("#results .file") == ["/hosts/web2/app.log"] * 2
+
+
+@pytest.mark.slow
+def test_chart_shows_the_errors_of_an_outage_when_they_happened(
+    make_cluster: Any, browser: Any
+) -> None:
+    cluster = make_cluster(mounts=1)
+    with Fleet(cluster).host("web2") as host, opened(host.point / "app.log") as log:
+        write_synced(log, b"started\n")
+        with outage(cluster, kill=True):
+            seconds = []
+            for _ in range(3):
+                seconds.append(next_second())
+                os.write(log, b"ERROR\n")
+            end = next_second()
+            wait_until(lambda: time.time() > end + 3)
+        host.await_drained()
+    with console_of(cluster.master, cluster.identity()) as console:
+        browser.get(urljoin(console.url, f"grep?q=ERROR&path=/hosts&since=@{seconds[0] - 5}"
+                                         f"&until=@{end + 10}"))
+        wait_until(lambda: "3 matching lines; 1 file searched" in shown(browser, "#progress"))
+        links = [parse_qs(urlparse(bar.get_attribute("href")).query)
+                 for bar in browser.find_elements("css selector", "#histogram a[href]")]
+        assert len(links) == len(seconds)
+        for link in links:
+            assert console.lines(q="ERROR", path="/hosts", since=link["since"][0],
+                                 until=link["until"][0]) == ["ERROR"]
+            assert to_ms(link["until"][0].replace(" +", "+")) <= end * 1000
