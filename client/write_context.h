@@ -2,10 +2,18 @@
 
 #include <cstdint>
 #include <functional>
+#include <vector>
 
+#include "common/clock.h"
 #include "common/interruption.h"
 
 namespace appendfs {
+
+// Bytes of a record that its program wrote before they were queued. They end at the next part.
+struct RecordPart {
+  uint32_t start = 0;     // within the record
+  Duration written_at{};  // monotonic
+};
 
 // Says on whose behalf a record is queued. It travels with the record from its writer to the append
 // queue and to the queue's copy in the keeper's memory.
@@ -27,6 +35,7 @@ struct WriteContext {
   // If set, and the record cannot be withdrawn at that timeout, this runs instead. The record's own
   // callback then gets its real outcome later.
   std::function<void()> on_kept{};
+  std::vector<RecordPart> parts{};  // if any, the first starts at 0, and the starts increase
 
   // Returns the context that File::AppendAsync documents for the calling thread.
   static WriteContext OfLibraryCall() {

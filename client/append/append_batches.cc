@@ -64,6 +64,7 @@ void AppendBatches::Add(std::string_view record, Appended done, const WriteConte
   Append(record, std::move(done), journal_ == nullptr ? 0 : AddToJournal(record, context, now),
          now);
   if (context.on_kept) batches_.back().records.back().on_kept = context.on_kept;
+  batches_.back().records.back().parts = context.parts;
 }
 
 uint64_t AppendBatches::AddToJournal(std::string_view record, const WriteContext& context,

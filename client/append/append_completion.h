@@ -6,6 +6,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "client/append/flush_callback.h"
+#include "client/write_context.h"
 #include "common/clock.h"
 #include "common/ids.h"
 #include "common/status.h"
@@ -23,6 +24,7 @@ struct AppendCompletion {
     Duration call_deadline = Duration::max();  // set only while a call waits for the record
     std::function<void()> on_kept{};           // see WriteContext
     Duration queued_at{};
+    std::vector<RecordPart> parts{};
   };
 
   absl::StatusOr<FileOffset> outcome = FileOffset();  // offset of the batch's first byte

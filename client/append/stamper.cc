@@ -1,5 +1,6 @@
 #include "client/append/stamper.h"
 
+#include <algorithm>
 #include <chrono>
 
 #include "common/agreed_clock.h"
@@ -38,12 +39,16 @@ std::string Stamper::Encode(std::span<const AppendCompletion::Record> records, u
   constexpr uint64_t kMaxIgnoredStepMs = 2000;
   StampWriter stamps;
   uint64_t begin = 0;
-  for (const AppendCompletion::Record& record : records) {
-    const uint64_t ms = (origin_ns + static_cast<uint64_t>(record.queued_at.count())) / 1'000'000;
-    if (ms <= last_ms_ && last_ms_ - ms < kMaxIgnoredStepMs) continue;
-    if (record.start > begin)
-      stamps.Add(record.start - std::exchange(begin, record.start), last_ms_);
+  const auto add = [&](uint64_t start, Duration written_at) {
+    const uint64_t ms = (origin_ns + static_cast<uint64_t>(written_at.count())) / 1'000'000;
+    if (ms <= last_ms_ && last_ms_ - ms < kMaxIgnoredStepMs) return;
+    if (start > begin) stamps.Add(start - std::exchange(begin, start), last_ms_);
     last_ms_ = ms;
+  };
+  for (const AppendCompletion::Record& record : records) {
+    if (record.parts.empty()) add(record.start, record.queued_at);
+    for (const RecordPart& part : record.parts)
+      add(record.start + part.start, std::min(part.written_at, record.queued_at));
   }
   stamps.Add(bytes - begin, last_ms_);
   return std::move(stamps).Take();

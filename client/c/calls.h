@@ -63,6 +63,10 @@ struct Calls {
 
   // Functions added in version 5.
   const char* (*gap_message)(const appendfs_follower*, uint64_t);
+
+  // Functions added in version 6.
+  int (*append_parts)(appendfs_file*, const void*, size_t, const appendfs_part*, size_t,
+                      appendfs_appended*, void*);
 };
 
 // Stores an error for appendfs_error() and appendfs_reason(), and sets errno.

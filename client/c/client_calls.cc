@@ -53,6 +53,7 @@ constexpr Calls kCalls = {
     .gaps = Gaps,
     .cursor = Exported<Cursor>::Call,
     .gap_message = GapMessage,
+    .append_parts = Exported<AppendParts>::Call,
 };
 
 }  // namespace

@@ -104,7 +104,23 @@ absl::Status AppendAt(appendfs_file* file, const void* record, size_t size, uint
 
 absl::Status AppendAsync(appendfs_file* file, const void* record, size_t size,
                          appendfs_appended* done, void* context) {
+  return AppendParts(file, record, size, nullptr, 0, done, context);
+}
+
+absl::Status AppendParts(appendfs_file* file, const void* record, size_t size,
+                         const appendfs_part* parts, size_t count, appendfs_appended* done,
+                         void* context) {
   APPENDFS_RETURN_IF_ERROR(file->CheckAppending());
+  WriteContext write{.is_acknowledged = true};
+  for (size_t i = 0; i < count; ++i) {
+    const auto [offset, monotonic_ns] = parts[i];
+    if (offset >= size || (i == 0 ? offset != 0 : offset <= parts[i - 1].offset))
+      return MakeError(v1::INVALID,
+                       "the offsets of a record's parts must start at 0, increase, and be below "
+                       "its size");
+    write.parts.push_back({static_cast<uint32_t>(offset),
+                           Duration(std::min<uint64_t>(monotonic_ns, Duration::max().count()))});
+  }
   // A record that finds no room must fail this call, because success promises to keep it.
   if (size <= file->file->max_record_bytes())
     if (absl::Status room = file->file->AwaitRoom(size); !room.ok()) {
@@ -113,7 +129,7 @@ absl::Status AppendAsync(appendfs_file* file, const void* record, size_t size,
     }
   file->has_timed_out = false;
   QueueOf(*file).Queue(
-      Bytes(record, size), std::nullopt, {.is_acknowledged = true},
+      Bytes(record, size), std::nullopt, write,
       [failure = file->failure, done, context](const absl::StatusOr<FileOffset>& at) {
         failure->Record(at.status());
         if (done == nullptr) return;

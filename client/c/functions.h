@@ -17,6 +17,9 @@ absl::Status Append(appendfs_file* file, const void* record, size_t size, uint64
 absl::Status AppendAt(appendfs_file* file, const void* record, size_t size, uint64_t offset);
 absl::Status AppendAsync(appendfs_file* file, const void* record, size_t size,
                          appendfs_appended* done, void* context);
+absl::Status AppendParts(appendfs_file* file, const void* record, size_t size,
+                         const appendfs_part* parts, size_t count, appendfs_appended* done,
+                         void* context);
 absl::Status Flush(appendfs_file* file);
 absl::StatusOr<ssize_t> Read(appendfs_file* file, void* buffer, size_t size, uint64_t offset);
 absl::StatusOr<int64_t> Size(appendfs_file* file);

@@ -44,6 +44,12 @@ int appendfs_append_async(appendfs_file* file, const void* record, size_t size,
   const auto* calls = LoadedClient(file);
   return calls ? calls->append_async(file, record, size, done, context) : -1;
 }
+int appendfs_append_parts(appendfs_file* file, const void* record, size_t size,
+                          const appendfs_part* parts, size_t count, appendfs_appended* done,
+                          void* context) {
+  const auto* calls = LoadedClient(file);
+  return calls ? calls->append_parts(file, record, size, parts, count, done, context) : -1;
+}
 int appendfs_flush(appendfs_file* file) {
   const auto* calls = LoadedClient(file);
   return calls ? calls->flush(file) : -1;

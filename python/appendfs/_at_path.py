@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import os
 import time
+from array import array
 from queue import SimpleQueue
 
 from appendfs._client import Client
@@ -35,12 +36,14 @@ class FileAtPath:
     def record_limit(self) -> int:
         return self._file.record_limit
 
-    def append(self, record: memoryview) -> None:
+    def append(self, record: memoryview, parts: list[int]) -> None:
         """Waits through an outage of any length. File.append would time out, and never tell whether
-        the record has reached the file."""
+        the record has reached the file. `parts` has the fields of consecutive appendfs_part."""
         self._look()
         outcomes: SimpleQueue[OSError | None] = SimpleQueue()
-        call("append_async", self._file._open, *view(record), _ON_APPENDED, id(outcomes))
+        fields = array("Q", parts)
+        call("append_parts", self._file._open, *view(record), fields.buffer_info()[0],
+             len(fields) // 2, _ON_APPENDED, id(outcomes))
         with contextlib.suppress(OSError):  # the flush only ends the batching delay
             call("flush", self._file._open)
         if error := outcomes.get():

@@ -56,6 +56,7 @@ FUNCTIONS: dict[str, tuple[Any, list[Any]]] = {
     "append": (c_int, [c_void_p, c_void_p, c_size_t, POINTER(c_uint64)]),
     "append_at": (c_int, [c_void_p, c_void_p, c_size_t, c_uint64]),
     "append_async": (c_int, [c_void_p, c_void_p, c_size_t, c_void_p, c_void_p]),
+    "append_parts": (c_int, [c_void_p, c_void_p, c_size_t, c_void_p, c_size_t, c_void_p, c_void_p]),
     "flush": (c_int, [c_void_p]),
     "record_limit": (c_uint64, [c_void_p]),
     "read": (c_ssize_t, [c_void_p, c_void_p, c_size_t, c_uint64]),

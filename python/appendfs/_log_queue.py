@@ -7,7 +7,7 @@ records whole and in order without a lock that a killed process could leave behi
     first page   two 64-bit offsets, which only the writer process changes:
                  `durable`  everything before it is in the cluster
                  `taken`    the writer has read everything before it
-    after it     records: START, UTF-8 text, END
+    after it     records: START, the monotonic time in 16 hexadecimal digits, UTF-8 text, END
 
 A process that is killed inside write(2) can leave a record without END. The reader skips it.
 """
@@ -18,6 +18,7 @@ import fcntl
 import mmap
 import os
 import re
+import time
 from typing import Any, NamedTuple
 
 _libc = ctypes.CDLL(None)
@@ -27,7 +28,7 @@ _os: Any = os  # the stubs of Debian 12's mypy lack eventfd
 START, END = b"\xfe", b"\xff"
 DROP_COUNT = b"\xfd"  # in a drop notice: the reader puts the number of dropped records here
 
-RECORD = re.compile(b"%b([^%b%b]+)%b" % (START, START, END, END))
+RECORD = re.compile(b"%b([0-9a-f]{16})([^%b%b]+)%b" % (START, START, END, END))
 HEADER_BYTES = mmap.PAGESIZE
 DURABLE, TAKEN = 0, 1
 PUNCH_HOLE_KEEP_SIZE = 0x03  # fallocate(2)
@@ -38,6 +39,7 @@ class Batch(NamedTuple):
 
     text: bytes
     end: int
+    parts: list[int]  # each record's offset in `text`, and its time
 
 
 def above_stdio(fd: int) -> int:
@@ -98,7 +100,7 @@ class LogQueue:
     # --- for the program ----------------------------------------------------------
 
     def put(self, text: bytes) -> None:
-        record = START + text + END
+        record = b"%b%016x%b%b" % (START, time.monotonic_ns(), text, END)
         if os.write(self.fd, record) < len(record):
             raise OSError("the queue took only a part of the record: out of memory")
 
@@ -120,8 +122,13 @@ class LogQueue:
         self._offsets[TAKEN] = end
         records = RECORD.findall(data)
         if DROP_COUNT in data:
-            records = [self._fill_in_drop_count(record) for record in records]
-        return Batch(b"".join(records), end)
+            records = [(when, self._fill_in_drop_count(text)) for when, text in records]
+        parts, offset = [], 0
+        for when, text in records:
+            if text:
+                parts += [offset, int(when, 16)]
+                offset += len(text)
+        return Batch(b"".join([text for _, text in records]), end, parts)
 
     def commit(self, batch: Batch) -> None:
         """Marks a batch as durable and frees its memory."""
@@ -135,7 +142,7 @@ class LogQueue:
     def give_up(self) -> int:
         """Returns how many records are not durable, and how many drops no notice has reported."""
         records = RECORD.findall(os.pread(self.fd, self.end - self.durable, self.durable))
-        return sum(DROP_COUNT not in record for record in records) + self._take_drop_count()
+        return sum(DROP_COUNT not in text for _, text in records) + self._take_drop_count()
 
     def _read_whole_records(self, max_bytes: int) -> bytes:
         size = max_bytes

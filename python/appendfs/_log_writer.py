@@ -97,7 +97,7 @@ class LogWriter:
                     batch = self._queue.take(file.record_limit)
                     unwritten = memoryview(batch.text)
                 while unwritten:  # once, unless a line is longer than the record limit
-                    self._append_at_most_once(file, unwritten[:file.record_limit])
+                    self._append_at_most_once(file, unwritten[:file.record_limit], batch.parts)
                     unwritten = unwritten[file.record_limit:]
                 self.error = ""
                 return self._queue.commit(batch)
@@ -110,9 +110,9 @@ class LogWriter:
             time.sleep(pause)
             pause = min(2 * pause, MAX_RETRY_SECONDS)
 
-    def _append_at_most_once(self, file: FileAtPath, record: memoryview) -> None:
+    def _append_at_most_once(self, file: FileAtPath, record: memoryview, parts: list[int]) -> None:
         try:
-            file.append(record)
+            file.append(record, parts)
         except InDoubtError as error:
             if not self._config.quiet:
                 lines = bytes(record).count(b"\n")

@@ -27,7 +27,7 @@ extern "C" {
 
 /* The interface version of this header. It increases when something is added. Nothing is ever
  * removed. */
-#define APPENDFS_INTERFACE 5
+#define APPENDFS_INTERFACE 6
 /* Returns the interface version of the library loaded at run time, which may be newer. */
 int appendfs_interface(void);
 /* Returns the library's release, such as "0.1.0". */
@@ -232,6 +232,19 @@ uint64_t appendfs_gaps(const appendfs_follower* follower);
  * appendfs_gaps. Only the last 10,000 messages are kept, and any other number gives "". The text is
  * valid until the next call of appendfs_next. */
 const char* appendfs_gap_message(const appendfs_follower* follower, uint64_t number);
+
+/* --- since interface 6 ----------------------------------------------------------------------- */
+/* The bytes of a record from `offset` to the next part, and when the program produced them. */
+typedef struct appendfs_part {
+  uint64_t offset;
+  uint64_t monotonic_ns; /* by CLOCK_MONOTONIC */
+} appendfs_part;
+/* Like appendfs_append_async, for lines that have waited in a queue of the caller. They get the
+ * times of their parts instead of that of this call. The offsets must start at 0, increase, and be
+ * below `size`; otherwise the call fails with EINVAL. */
+int appendfs_append_parts(appendfs_file* file, const void* record, size_t size,
+                          const appendfs_part* parts, size_t count, appendfs_appended* done,
+                          void* context);
 
 #ifdef __cplusplus
 }

@@ -17,6 +17,7 @@ from cluster import STAGE, Cluster, environment
 from harness.here import Here
 from harness.processes import pause, paused
 from ports import free_port
+from harness.timeline import now_ms, read_times, to_ms
 from tools import daemon, run, wait_until
 
 PACKAGES = str(STAGE / "lib" / "python3" / "dist-packages")
@@ -267,6 +268,22 @@ def drain(queue: Any, max_bytes: int) -> list[bytes]:
         queue.commit(batch)
         batches.append(batch.text)
     return batches
+
+
+def test_records_of_an_outage_keep_their_times(logger: logging.Logger, here: Here) -> None:
+    handler = attach(logger, here)
+    logger.error("started")
+    written = []
+    with here.cluster.servers_paused():
+        for number in range(5):
+            before = now_ms()
+            logger.info("record %d", number)
+            written.append((before - 1, now_ms() + 1))
+            time.sleep(0.05)
+    handler.flush()
+    found = read_times(here.cluster, "record", f"{here.name}/log")
+    for (earliest, latest), line in zip(written, found, strict=True):
+        assert earliest <= to_ms(line["time"]) <= latest
 
 
 def test_torn_record_of_a_killed_process_is_skipped(queue: Any) -> None:
