@@ -5,6 +5,8 @@
 
 #include "master/calls/undelivered_hosts.h"
 #include "master/state/chunk_pages.h"
+#include "master/state/format.h"
+#include "master/state/late_ranges.h"
 #include "master/state/log_listing.h"
 #include "master/state/lost_names.h"
 #include "master/state/reads.h"
@@ -27,7 +29,11 @@ class CountedSnapshot final : public KeyValueReader {
 
   absl::StatusOr<std::optional<std::string>> Get(Table table, std::string_view key) const override {
     ++rows_;
-    return tables_->Get(table, key);
+    absl::StatusOr<std::optional<std::string>> row = tables_->Get(table, key);
+    if (table != Table::kInodes || !row.ok() || !*row) return row;
+    if (!has_delays_) has_delays_ = AllowsStamps(*tables_);
+    if (*has_delays_) return row;
+    return WithLateDelays(*tables_, **std::move(row));
   }
   absl::Status Scan(
       Table table, std::string_view prefix, std::string_view from,
@@ -43,6 +49,7 @@ class CountedSnapshot final : public KeyValueReader {
   const LeaderContext& context_;
   const std::unique_ptr<KeyValueReader> tables_;
   mutable uint64_t rows_ = 0;
+  mutable std::optional<bool> has_delays_;  // false while late ranges are still stored
 };
 
 }  // namespace

@@ -156,27 +156,30 @@ absl::StatusOr<std::set<InodeId>> FindFilesOfLog(const KeyValueReader& tables, I
   return files;
 }
 
+// Returns true if that has changed the file.
+bool RaiseDelaysOfFile(v1::InodeRecord& record, const LateRanges& ranges) {
+  v1::Attributes& file = *record.mutable_attributes();
+  const std::pair before(file.delay_seconds(), file.log_delay_seconds());
+  const uint64_t end = file.log_offset() + file.sealed_bytes() + record.tail_bytes();
+  for (const v1::LateRange& range : ranges) {
+    const auto delay = static_cast<uint32_t>(std::min<uint64_t>(
+        range.last_delivered() - std::min(range.last_delivered(), range.first_written()),
+        kUnknownDelay));
+    if (range.end() > file.log_offset() && (!file.rotated() || range.begin() < end))
+      RaiseDelay(record, delay);
+    if (range.begin() < file.log_offset())
+      file.set_log_delay_seconds(std::max(file.log_delay_seconds(), delay));
+  }
+  return before != std::pair(file.delay_seconds(), file.log_delay_seconds());
+}
+
 absl::Status RaiseDelays(KeyValueTransaction& tables, InodeId log, const LateRanges& ranges) {
   APPENDFS_ASSIGN_OR_RETURN(const std::set<InodeId> inodes, FindFilesOfLog(tables, log));
   for (const InodeId inode : inodes) {
     APPENDFS_ASSIGN_OR_RETURN(
         auto record, GetRecord<v1::InodeRecord>(tables, Table::kInodes, layout::IdKey(inode)));
-    if (!record || record->attributes().type() != v1::REGULAR ||
-        LogIdOf(record->attributes()) != log)
-      continue;
-    v1::Attributes& file = *record->mutable_attributes();
-    const std::pair before(file.delay_seconds(), file.log_delay_seconds());
-    const uint64_t end = file.log_offset() + file.sealed_bytes() + record->tail_bytes();
-    for (const v1::LateRange& range : ranges) {
-      const auto delay = static_cast<uint32_t>(std::min<uint64_t>(
-          range.last_delivered() - std::min(range.last_delivered(), range.first_written()),
-          kUnknownDelay));
-      if (range.end() > file.log_offset() && (!file.rotated() || range.begin() < end))
-        RaiseDelay(*record, delay);
-      if (range.begin() < file.log_offset())
-        file.set_log_delay_seconds(std::max(file.log_delay_seconds(), delay));
-    }
-    if (before != std::pair(file.delay_seconds(), file.log_delay_seconds()))
+    if (record && record->attributes().type() == v1::REGULAR &&
+        LogIdOf(record->attributes()) == log && RaiseDelaysOfFile(*record, ranges))
       PutInode(tables, *record);
   }
   return absl::OkStatus();
@@ -237,6 +240,15 @@ absl::Status PutLateRanges(KeyValueTransaction& tables, const v1::NoteLateOp& re
   if (row.ranges().empty()) return absl::OkStatus();
   PutRecord(tables, Table::kMeta, LateKey(file), row);
   return before ? absl::OkStatus() : LimitLateRows(tables, LogIdOf(file));
+}
+
+absl::StatusOr<std::string> WithLateDelays(const KeyValueReader& tables, std::string inode_row) {
+  v1::InodeRecord record;
+  if (!record.ParseFromString(inode_row) || record.attributes().type() != v1::REGULAR)
+    return inode_row;
+  APPENDFS_ASSIGN_OR_RETURN(const auto rows, ReadLateRows(tables, LogIdOf(record.attributes())));
+  for (const LateRow& row : rows) RaiseDelaysOfFile(record, row.record.ranges());
+  return rows.empty() ? inode_row : record.SerializeAsString();
 }
 
 absl::Status FoldLateRanges(KeyValueTransaction& tables) {

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
 #include "common/ids.h"
 #include "common/status.h"
@@ -22,6 +23,9 @@ inline constexpr size_t kMaxLateRowsPerLog = 128;
 v1::NoteLateOp ToNoteLateOp(const v1::GetAttributesRequest& request, uint64_t now_ns);
 
 absl::Status PutLateRanges(KeyValueTransaction& tables, const v1::NoteLateOp& request);
+
+// Returns a row of the inode table as FoldLateRanges will leave it, for readers before that.
+absl::StatusOr<std::string> WithLateDelays(const KeyValueReader& tables, std::string inode_row);
 
 // Replaces all stored ranges by the delays of their files, if the cluster version allows that.
 absl::Status FoldLateRanges(KeyValueTransaction& tables);

@@ -121,6 +121,18 @@ TEST_F(LateRangesTest, RaisingTheVersion_TurnsThemIntoTheDelaysOfTheirFiles) {
   EXPECT_EQ(Delays("app.log"), std::pair(0u, 602u));
 }
 
+TEST_F(LateRangesTest, BeforeTheRaise_ReadersGetTheSameDelays) {
+  Note(0, 10, 100);
+  const InodeId inode(ns_.Find(web_, "app.log"));
+  const std::string row = **ns_.tables().Get(Table::kInodes, layout::IdKey(inode));
+  v1::InodeRecord seen;
+  ASSERT_TRUE(seen.ParseFromString(WithLateDelays(ns_.tables(), row).value()));
+  EXPECT_EQ(Delays("app.log").first, 0u);  // masters of 0.6.0 have the same tables
+  RaiseVersion();
+  EXPECT_GE(seen.attributes().delay_seconds(), 3500u);
+  EXPECT_EQ(seen.attributes().delay_seconds(), Delays("app.log").first);
+}
+
 TEST_F(LateRangesTest, NoteAfterTheRaise_OnlyRaisesDelays_WhichSuccessorsRemember) {
   RaiseVersion();
   const std::string first = Rotate();
