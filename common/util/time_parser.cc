@@ -87,7 +87,8 @@ std::string TakeWeekday(std::string_view& text) {
   return "";
 }
 
-std::optional<absl::Time> ParseDateAndTime(const std::string& text, absl::TimeZone zone) {
+std::optional<absl::Time> ParseDateAndTime(std::string text, absl::TimeZone zone) {
+  std::ranges::replace(text, ',', '.');  // as Python and Log4j write milliseconds
   absl::Time time;
   // The first check rejects "infinite-past" and negative years, which Abseil accepts.
   if (text.empty() || !absl::ascii_isdigit(static_cast<uint8_t>(text[0]))) return std::nullopt;

@@ -41,6 +41,7 @@ TEST(TimeParserTest, DatesAndTimes) {
         "26-03-01 9:05 UTC"})
     EXPECT_EQ(ParsedTime(text), "2026-03-01 09:05:00") << text;
   EXPECT_EQ(ParsedTime("2026-03-01 09:05:01.25 UTC"), "2026-03-01 09:05:01.25");
+  EXPECT_EQ(ParsedTime("2026-03-01 09:05:01,250 UTC"), "2026-03-01 09:05:01.25");
   EXPECT_EQ(ParsedTime("2025-12-31 UTC"), "2025-12-31 00:00:00");
   EXPECT_EQ(ParsedTime("yesterday UTC"), "2026-02-28 00:00:00");
   EXPECT_EQ(ParsedTime("tomorrow UTC"), "2026-03-02 00:00:00");
