@@ -20,7 +20,7 @@ std::string_view DescribeFollowEvent(FollowEvent event) {
     case FollowEvent::kRenamed:
       return "was renamed, removed or replaced, and -f keeps following the old file; use -F to "
              "follow the name across rotations";
-    case FollowEvent::kUnreadable: return "permission denied; waiting for a readable file";
+    case FollowEvent::kUnreadable: return kUnreadableMessage;
     case FollowEvent::kRewound: return kRewoundMessage;
     case FollowEvent::kOutdated: return kOutdatedMessage;
     case FollowEvent::kNewTarget:

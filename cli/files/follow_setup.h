@@ -8,6 +8,8 @@
 
 namespace appendfs::cli {
 
+inline constexpr char kUnreadableMessage[] = "permission denied; waiting for a readable file";
+
 using Warn = std::function<void(const std::string&)>;
 
 // Returns the message for a call of FollowOptions::on_outage.

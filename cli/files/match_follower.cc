@@ -45,7 +45,10 @@ absl::StatusOr<std::unique_ptr<MatchFollower>> MatchFollower::Create(
   if (!search.options().HasContext()) follow.range_bytes = kMaxReadBytes;
   follow.includes = [&own](const std::string& path) { return own.files.Includes(path); };
   // A search of many logs would drown in a message for each rotation and each expired log.
-  follow.on_event = [warn = follow.on_event, paths](const std::string& path, FollowEvent event) {
+  follow.on_event = [&own, warn = follow.on_event, paths](const std::string& path,
+                                                          FollowEvent event) {
+    if (event == FollowEvent::kUnreadable)
+      return own.fail(WithPath(path, MakeError(v1::ACCESS_DENIED, kUnreadableMessage)));
     if (event == FollowEvent::kMissing && std::ranges::count(paths, path) == 0) return;
     if (event != FollowEvent::kReplaced && event != FollowEvent::kAppeared) warn(path, event);
   };
@@ -75,9 +78,9 @@ absl::StatusOr<std::unique_ptr<MatchFollower>> MatchFollower::Create(
     existing.push_back({path, status, /*mtime_known=*/!status.growing, end});
     return ByteRange{end, source.size};
   };
-  APPENDFS_ASSIGN_OR_RETURN(auto targets, ToFollowTargets(paths, own.files.recursive));
+  APPENDFS_ASSIGN_OR_RETURN(self->targets_, ToFollowTargets(paths, own.files.recursive));
   APPENDFS_ASSIGN_OR_RETURN(self->follower_,
-                            PlannedFollower::Create(client, std::move(targets), std::move(follow),
+                            PlannedFollower::Create(client, self->targets_, std::move(follow),
                                                     Decompressor::kMagicBytes));
   return self;
 }
@@ -97,10 +100,13 @@ Selection MatchFollower::SelectExisting(const std::vector<std::string>& paths,
         file.max_size = started.max_size;
       }
     }
+  hosts_.emplace(client_, targets_, selection.gaps);
   return selection;
 }
 
 absl::Status MatchFollower::Poll(std::chrono::milliseconds wait, OnMatch on_match) {
+  if (hosts_ && options_.warn)
+    for (const GapWarning& warning : hosts_->Poll()) options_.warn(warning.text);
   for (bool may_wait = true;; may_wait = false) {
     if (!pending_) {
       auto next = may_wait ? follower_->Next(wait) : follower_->NextKnown();

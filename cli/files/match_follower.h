@@ -12,6 +12,7 @@
 #include "cli/files/follow_setup.h"
 #include "cli/files/since_filter.h"
 #include "cli/files/trailing_context.h"
+#include "cli/files/undelivered_hosts.h"
 #include "client/read/timed_line_reader.h"
 #include "client/search/file_search.h"
 
@@ -69,6 +70,8 @@ class MatchFollower {
   SinceFilter since_;
   std::vector<SelectedFile> existing_;
   PlannedFollower follower_;
+  std::vector<FollowTarget> targets_;
+  std::optional<UndeliveredHostWatch> hosts_;  // set by SelectExisting
   std::optional<FollowedRecord> pending_;
   std::string pending_path_;
   std::map<std::string, TrailingContext> contexts_;  // the pending ones, by the path of the log

@@ -41,7 +41,8 @@ class TailRun {
   absl::Status Follow(const std::vector<std::string>& paths, const std::function<bool()>& stop);
   // Reports `status`, and returns the first failure.
   absl::Status Fail(const absl::Status& status) {
-    if (!status.ok()) report_(status);
+    // With a time range it is a search. Otherwise it names each file, as tail(1) does.
+    if (!status.ok()) options_.times.is_set() ? denied_.Add(status) : report_(status);
     first_.Update(status);
     return first_;
   }
@@ -92,6 +93,8 @@ class TailRun {
   std::optional<CursorSaver> cursor_;
   Duration next_save_{};
   PlannedFollower follower_;
+  std::optional<UndeliveredHostWatch> hosts_;
+  DeniedPaths denied_{report_};
 };
 
 void TailRun::SwitchTo(std::string_view path) {
@@ -247,6 +250,7 @@ absl::Status TailRun::Start(const std::vector<std::string>& paths) {
     APPENDFS_ASSIGN_OR_RETURN(const Gaps hosts,
                               FindUndeliveredHosts(client_, targets, options_.times));
     gaps_.BeforeResults(hosts);
+    hosts_.emplace(client_, targets, hosts);
   }
   APPENDFS_ASSIGN_OR_RETURN(
       follower_, PlannedFollower::Create(client_, std::move(targets), MakeFollowOptions(),
@@ -287,6 +291,9 @@ absl::Status TailRun::Follow(const std::vector<std::string>& paths,
     if (may_wait && (!record.ok() || !*record)) {
       APPENDFS_RETURN_IF_ERROR(Save(/*is_last=*/false));
       gaps_.AfterResults();
+      denied_.Flush();
+      if (hosts_)
+        for (const GapWarning& warning : hosts_->Poll()) Warn(warning.text);
       if (!options_.follow) Fail(record.status()).IgnoreError();
       if (!options_.follow || follower_->has_ended() || stop()) break;
       record = follower_->Next(std::chrono::seconds(1));

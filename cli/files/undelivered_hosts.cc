@@ -12,6 +12,9 @@
 namespace appendfs::cli {
 namespace {
 
+// A host counts as silent only after minutes.
+constexpr Duration kHostRequestInterval = std::chrono::seconds(30);
+
 // Returns true if the target can select a file at or below the directory.
 bool ReachesDirectory(const FollowTarget& target, const std::deque<std::string>& directory) {
   using Kind = FollowTarget::Kind;
@@ -47,6 +50,34 @@ absl::StatusOr<Gaps> FindUndeliveredHosts(Client& client, const std::vector<Foll
       gaps.hosts.push_back(host);
   }
   return gaps;
+}
+
+UndeliveredHostWatch::UndeliveredHostWatch(Client& client, std::vector<FollowTarget> targets,
+                                           Gaps known)
+    : client_(client),
+      targets_(std::move(targets)),
+      known_(std::move(known)),
+      next_request_(SystemClock().Monotonic() + kHostRequestInterval) {}
+
+std::vector<GapWarning> UndeliveredHostWatch::Poll() {
+  const Duration now = SystemClock().Monotonic();
+  if (!answer_.valid() && now >= next_request_)
+    answer_ = std::async(std::launch::async, [this] {
+      const InterruptionScope scope(&cancellation_);
+      return FindUndeliveredHosts(client_, targets_, {});
+    });
+  if (!answer_.valid() || answer_.wait_for(Duration(0)) != std::future_status::ready) return {};
+  next_request_ = now + kHostRequestInterval;
+  absl::StatusOr<Gaps> found = answer_.get();
+  if (!found.ok()) return {};  // the follower reports the outage
+  const Gaps before = std::exchange(known_, *found);
+  found->has_more_hosts &= !before.has_more_hosts;
+  std::erase_if(found->hosts, [&before](const v1::UndeliveredHost& host) {
+    return std::ranges::any_of(before.hosts, [&host](const v1::UndeliveredHost& known) {
+      return known.name() == host.name() && known.directory() == host.directory();
+    });
+  });
+  return SummarizeGaps(*found);
 }
 
 }  // namespace appendfs::cli

@@ -30,11 +30,15 @@ struct SelectedFile {
   std::shared_ptr<File> open;  // null unless it was opened when it was selected
   std::shared_ptr<FilePlanner> planner = {};  // if set, it may have searched the file
 
-  // Returns true if the file has nothing that was written from `since_ns` on. The mtime alone does
-  // not show that, because a copy or touch(1) sets it back.
-  bool IsUnchangedSince(uint64_t since_ns) const {
+  // Returns true if nothing was appended from the second of `time_ns` on. The mtime alone does not
+  // show that, because a copy or touch(1) sets it back.
+  bool HasArrivedBefore(uint64_t time_ns) const {
     return mtime_known &&
-           std::max(status.mtime_ns, status.ctime_ns) < TimeRange{since_ns}.first_arrival_ns();
+           std::max(status.mtime_ns, status.ctime_ns) < time_ns - time_ns % 1'000'000'000;
+  }
+  // Returns true if the file has nothing that was written from `since_ns` on.
+  bool IsUnchangedSince(uint64_t since_ns) const {
+    return HasArrivedBefore(TimeRange{since_ns}.first_arrival_ns());
   }
   // Returns a time before which none of its bytes arrived. The atime is that of a successor's
   // creation unless a user has set it, and `log_time_ns` may be from a wrong clock.

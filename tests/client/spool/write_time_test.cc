@@ -60,7 +60,7 @@ TEST_F(WriteTimeTest, ClockStepsBack_OnlyALargeStepShows) {
   EXPECT_EQ(Decoded(stamper_.ForSending(Records({7s}), 10)), (Stamps{{10, 56'100}}));
 }
 
-TEST_F(WriteTimeTest, ClusterHasNotToldTheTime_NoneAreSent) {
+TEST_F(WriteTimeTest, ClusterTimeIsUnknown_NoneAreSent) {
   origin_.is_agreed = false;
   EXPECT_EQ(stamper_.ForSending(Records({1s}), 10), "");
   WriteTime written;

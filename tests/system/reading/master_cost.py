@@ -21,6 +21,8 @@ PATTERN = f"{DIRECTORY}/*.log"
 WRITERS = 16
 # The master's background work only adds to a count, so the lowest count is the command's.
 RUNS = 3
+# A file that was rotated this long before a range can have lines of it, and is not old.
+STAMP_LEAD_SECONDS = 2
 
 
 class Cost(NamedTuple):
@@ -74,7 +76,8 @@ class RotatedLogs:
             for left in reversed(range(times)):
                 self._for_each(rotate)
                 if not left:
-                    self._since = next_second()
+                    for _ in range(STAMP_LEAD_SECONDS + 1):
+                        self._since = next_second()
                 self._for_each(self._append)
 
     def measure(self) -> dict[str, Cost]:

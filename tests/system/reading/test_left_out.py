@@ -95,6 +95,6 @@ def test_lines_after_a_clock_correction_stay_in_their_range(tmp_path: Path) -> N
         now = int(time.time())
         done = cluster.cli("grep", "--since", f"@{now - 5}", "--until", f"@{now + 60}", "after",
                            "/app.log")
-        assert done.stdout == "afterwards\n" and "wrong clock" in done.stderr
+        assert (done.stdout, done.stderr) == ("afterwards\n", "")
     finally:
         cluster.close()

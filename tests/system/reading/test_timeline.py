@@ -18,7 +18,10 @@ from harness.logs import append_synced, opened, rotate
 from harness.processes import paused
 from harness.timeline import at, now_ms, read_times, to_ms
 from harness.whole_logs import app_log, rotated
-from tools import run, wait_until
+from tools import daemon, run, wait_until
+
+FOLLOWERS = {"grep": ("grep", "-r", "--follow", "started", TOP),
+             "tail": ("tail", "-F", f"{TOP}/*/app.log")}
 
 
 @pytest.fixture(name="fleet", scope="module")
@@ -88,8 +91,39 @@ def test_file_in_an_unknown_format_is_named(here: Here, form: tuple[str, ...]) -
     assert found.returncode == 1 and "app.log.1.br: is neither text nor" in warning
 
 
+def test_denied_files_are_summed_up_by_every_search(
+    fleet: tuple[Cluster, Fleet], tmp_path: Path
+) -> None:
+    cluster = fleet[0]
+    (cluster.m / "mixed").mkdir()
+    for number in range(7):
+        append_synced(cluster.m / "mixed" / f"{number}.log", "started\n")
+        (cluster.m / "mixed" / f"{number}.log").chmod(0o600 if number else 0o644)
+    invite = ("admin", "invite", "mount", "--directory", "/mixed", "--rights", "read")
+    cluster.join(cluster.cli(*invite).stdout, "reader")
+    variables = environment(APPENDFS_MASTER=cluster.master, **cluster.identity("reader"))
+    for command in ("grep", "started"), ("grep", "--last", "9", "started"), ("tail",):
+        done = run(APPENDFS, *command, "--since", "1h", "/*.log", env=variables, check=False)
+        (error,) = done.stderr.splitlines()
+        assert "likewise for 5 other paths" in error and done.returncode != 0
+    with open(tmp_path / "errors", "wb") as file, daemon(
+        APPENDFS, "grep", "-r", "--follow", "started", "/", env=variables, stderr=file
+    ):
+        wait_until(lambda: "likewise for 5 other paths" in (tmp_path / "errors").read_text())
+
+
+@contextlib.contextmanager
+def following(cluster: Cluster, output: Path, *command: str) -> Iterator[Path]:
+    variables = environment(APPENDFS_MASTER=cluster.master, **cluster.identity())
+    with open(output, "wb") as file, daemon(
+        APPENDFS, *command, "--since", "1h", env=variables, stdout=file, stderr=file
+    ):
+        wait_until(lambda: "started" in output.read_text())
+        yield output
+
+
 @pytest.mark.slow
-def test_search_names_a_silent_host_that_it_covers(make_cluster: MakeCluster) -> None:
+def test_search_names_a_silent_host_that_it_covers(make_cluster: MakeCluster, tmp_path: Path) -> None:
     cluster = make_cluster(mounts=1, settings={"APPENDFS_SESSION_TIMEOUT": "6s"})
     hosts = Fleet(cluster)
     reader = cluster.cli("admin", "invite", "mount", "--directory", TOP, "--rights", "read").stdout
@@ -103,7 +137,10 @@ def test_search_names_a_silent_host_that_it_covers(make_cluster: MakeCluster) ->
     try:
         web2.log("started\n")
         wait_until(lambda: cluster.cli("grep", "-r", "started", TOP))
-        with paused(cluster.json("mount-stats", web2.point)["daemon_pid"]):
+        with contextlib.ExitStack() as stack:
+            followers = [stack.enter_context(following(cluster, tmp_path / name, *command))
+                         for name, command in FOLLOWERS.items()]
+            stack.enter_context(paused(cluster.json("mount-stats", web2.point)["daemon_pid"]))
             wait_until(lambda: "missing from web2" in problems(cluster, "spools-silent"))
             for form in ("--since", "10m", TOP), ("--last", "5", TOP), (f"{TOP}/*/app.log",):
                 assert "missing from host web2, which is silent" in said(*form), form
@@ -111,6 +148,8 @@ def test_search_names_a_silent_host_that_it_covers(make_cluster: MakeCluster) ->
             found = run(APPENDFS, "grep", "-r", "ERROR", "/", check=False, env=environment(
                 APPENDFS_MASTER=cluster.master, **cluster.identity("reader")))
             assert "appendfs: /web2: lines may be missing from host web2" in found.stderr
+            for output in followers:
+                wait_until(lambda: output.read_text().count("missing from host web2") == 1)
         wait_until(lambda: said(TOP) == "")
     finally:
         web2.run_hook(check=False)

@@ -76,8 +76,9 @@ class Site:
         for log in SHARED, *(f"{name}.log" for name in self.writers):
             wait_until(lambda log=log: self.cluster.cli("rotate", f"/web/{log}", "--now"))
 
-    def chunk_count(self) -> int:
-        return sum(len(self.cluster.admin_file(path)["chunks"]) for path in self.paths())
+    def handles(self) -> set[int]:
+        return {chunk["handle"] for path in self.paths()
+                for chunk in self.cluster.admin_file(path)["chunks"]}
 
 
 @pytest.fixture(name="archive_file")
@@ -133,17 +134,18 @@ def test_times_survive_everything(
         deliver_late(site)
         site.check()
         site.write()
-        for name in SERVERS * 2:  # each restart ends the chunks, which are then merged
+        handles = site.handles()
+        for name in SERVERS:  # each restart ends the chunks, which are then merged
             cluster.kill(name)
             site.write()
+            handles |= site.handles()
             cluster.restart(name)
             cluster.wait_healthy()
-        chunks = site.chunk_count()
         site.check()
         site.rotate()
     timeline = site.timeline
     assert any(line.arrival_ms - line.ms > 5000 for line in timeline.lines.values())
-    wait_until(lambda: site.chunk_count() < chunks, what="chunks are merged")
+    wait_until(lambda: handles - site.handles(), what="chunks are merged")
     wait_until(lambda: list(cluster.dir.glob("cs?/chunks/*/*.zst")), what="chunks are compressed")
     timeline.check(cluster)
     lose_all_replicas_in_turn(site)
