@@ -65,7 +65,7 @@ TEST_F(GrepTest, EndUnknown_WhatIsCertainIsSearched) {
       "/web/a: its end could not be confirmed; its first 8 bytes can be read, there may be more\n";
   const std::string note =
       SummarizeGaps({.files = {{FileWarning::kInexactRange, {"/web/a"}}}}).at(0).text + "\n";
-  const LineSearch search{.patterns = {"o"}, .since_ns = 1'000'000'000};
+  const LineSearch search{.patterns = {"o"}, .since_ns = 10'000'000'000};
   EXPECT_EQ(Grep({"/web/a"}, {.search = search}), "one\ntwo\n");
   EXPECT_TRUE(result_.failed);
   EXPECT_EQ(errors_, error + note);

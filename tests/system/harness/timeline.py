@@ -28,10 +28,16 @@ def at(ms: int) -> str:
     return f"@{ms // 1000}.{ms % 1000:03}"
 
 
+def warnings_of(stderr: str) -> list[str]:
+    """Leaves out the one that every range from before a restore gets."""
+    return [line for line in stderr.splitlines()
+            if "appendfs:" in line and "record of renames and removals" not in line]
+
+
 def read_times(cluster: Questions, *arguments: str) -> list[dict[str, Any]]:
     """Returns the lines of a search that must not warn."""
     done = cluster.cli("grep", "--merge", "--json", *arguments, check=False)
-    assert done.returncode in (0, 1) and "appendfs:" not in done.stderr, done.stderr
+    assert done.returncode in (0, 1) and not warnings_of(done.stderr), done.stderr
     return [json.loads(line) for line in done.stdout.splitlines()]
 
 
@@ -101,7 +107,7 @@ class Timeline:
 
         def printed(*command: str) -> list[str]:
             done = cluster.cli(*command, check=False)
-            warnings = [line for line in done.stderr.splitlines() if "appendfs:" in line]
+            warnings = warnings_of(done.stderr)
             assert done.returncode in (0, 1), done.stderr
             assert all(until and "were written before it" in line for line in warnings), warnings
             return list(done.stdout.splitlines())

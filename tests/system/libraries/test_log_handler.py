@@ -7,6 +7,7 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -16,8 +17,8 @@ import pytest
 from cluster import STAGE, Cluster, environment
 from harness.here import Here
 from harness.processes import pause, paused
-from ports import free_port
 from harness.timeline import now_ms, read_times, to_ms
+from ports import free_port
 from tools import daemon, run, wait_until
 
 PACKAGES = str(STAGE / "lib" / "python3" / "dist-packages")

@@ -123,7 +123,7 @@ def following(cluster: Cluster, output: Path, *command: str) -> Iterator[Path]:
 
 
 @pytest.mark.slow
-def test_search_names_a_silent_host_that_it_covers(make_cluster: MakeCluster, tmp_path: Path) -> None:
+def test_search_names_a_silent_host(make_cluster: MakeCluster, tmp_path: Path) -> None:
     cluster = make_cluster(mounts=1, settings={"APPENDFS_SESSION_TIMEOUT": "6s"})
     hosts = Fleet(cluster)
     reader = cluster.cli("admin", "invite", "mount", "--directory", TOP, "--rights", "read").stdout

@@ -125,7 +125,7 @@ def lose_all_replicas_in_turn(site: Site) -> None:
 def test_times_survive_everything(
     make_cluster: MakeCluster, archive_file: Path, tmp_path: Path
 ) -> None:
-    cluster = start_site(make_cluster, archive_file, closed=False, prepare=make_empty_disks)
+    cluster = start_site(make_cluster, archive_file, "1m", closed=False, prepare=make_empty_disks)
     with contextlib.ExitStack() as stack:
         site = Site(cluster, tmp_path, stack)
         site.write()
@@ -133,9 +133,9 @@ def test_times_survive_everything(
         site.check()
         deliver_late(site)
         site.check()
-        site.write()
         handles = site.handles()
-        for name in SERVERS:  # each restart ends the chunks, which are then merged
+        for name in SERVERS:  # each loss ends the chunks that are being written
+            site.write()
             cluster.kill(name)
             site.write()
             handles |= site.handles()
