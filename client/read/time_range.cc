@@ -70,7 +70,7 @@ absl::StatusOr<TimedRanges> FindTimedRanges(File& file, uint64_t size, const Fil
                                             bool may_stat, const TimeRange& times,
                                             TimeDetail detail) {
   if (size == 0) return TimedRanges{.is_before = true};
-  const TimedRanges whole{.ranges = {{0, size}}, .inexact_end = times.is_set() ? size : 0};
+  TimedRanges whole{.ranges = {{0, size}}, .inexact_end = times.is_set() ? size : 0};
   auto* const selector = dynamic_cast<TimeSelector*>(&file);
   if (selector == nullptr || (!times.is_set() && detail == TimeDetail::kNone)) return whole;
   const bool may_be_copy = may_stat && MayBeCopy(status);

@@ -343,7 +343,7 @@ def test_full_queue_waits_once_then_drops_and_reports(
     here: Here, logger: logging.Logger, clock: FakeTime, capfd: Capture, form: str
 ) -> None:
     """The handler's own record does not pass the filters, which may add what the format needs."""
-    handler = attach(logger, here, "later/log", max_wait=1, queue_bytes=1000)
+    handler = attach(logger, here, "later/log", max_wait=1, queue_bytes=1160)
     handler.setFormatter(logging.Formatter(form))
     logger.addFilter(add_request)
     width = 99 - len(form % {"request": "r7", "message": ""})

@@ -148,7 +148,7 @@ def test_time_range_selects_lines(closed: Cluster, console: Console) -> None:
     assert console.lines(path="/timed", until=between) == ["early"]
     (late,) = console.matches(path="/timed", since=between)
     page = console.get(late["link"])[1]
-    assert "<mark>late\n</mark>" in page and "was appended at" in page
+    assert "<mark>late\n</mark>" in page and "was written at" in page
 
 
 def test_results_arrive_early_and_a_disconnect_stops_the_search(console: Console) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster import PATIENCE, Cluster
+from harness.joined_host import problems
 from harness.logs import contents
 from promises.make_stored_rotated import (
     CURSORS, NEW_LINES, READ, ROTATED_AT, SERVICE_USER, WRITTEN, lines, log_as_service,
@@ -51,6 +52,8 @@ def test_logs_cursors_and_the_spool_continue(stored: Path) -> None:
         log_as_service(log, WRITTEN, WRITTEN + 1)
         await_line(cluster, log.name, WRITTEN + 1)
         assert resume(cluster) == [lines(log.name, WRITTEN, WRITTEN + 1)] * 2
+        # A search names the host until it has reported that its old spool is delivered.
+        wait_until(lambda: not problems(cluster, "spools-stuck"))
         whole = cluster.cli("cat", "--since", "2020-01-01", "/web/app.log")
         assert whole.stdout == lines(log.name, 0, WRITTEN + 1) and "missing" not in whole.stderr
         assert cluster.json("admin", "fsck", "--read")["well"]
