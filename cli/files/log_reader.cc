@@ -69,12 +69,14 @@ absl::Status CopyRange(const ReadSource& source, ByteRange range, Sink sink) {
 std::optional<absl::StatusOr<LogPart>> LogReader::Next() {
   for (; queued_.empty() && next_file_ < log_.files.size(); ++next_file_) {
     const SelectedFile& file = log_.files[next_file_];
-    // Like the gaps of the selection, a lost file counts only if its arrivals reach the range.
     const absl::Status status = QueueFile(next_file_);
-    if (!status.ok() && !HasReason(status, v1::NO_ENTRY))
-      queued_.emplace_back(WithPath(file.path, status));
-    else if (!status.ok() && !file.HasArrivedBefore(times_.since_ns))
-      queued_.emplace_back(VanishedFileError(client_, file.path, file.status));
+    // Like the gaps of the selection, a removed file counts only if its arrivals reach the range.
+    const bool is_no_gap = !status.ok() && file.HasArrivedBefore(times_.since_ns) &&
+                           HasReason(client_.Stat(file.status.inode).status(), v1::NO_ENTRY);
+    if (!status.ok() && !is_no_gap)
+      queued_.emplace_back(HasReason(status, v1::NO_ENTRY)
+                               ? VanishedFileError(client_, file.path, file.status)
+                               : WithPath(file.path, status));
     sources_.erase(sources_.begin(), sources_.lower_bound(next_file_));
   }
   if (queued_.empty()) return std::nullopt;
