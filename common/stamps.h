@@ -20,6 +20,8 @@ inline constexpr uint64_t kNoStamp = 0;    // in place of a time: the client has
 inline constexpr uint64_t kLostStamp = 1;  // likewise: the stored one was damaged
 // A stamp is at most this much later than its arrival, because a primary's clock may lag.
 inline constexpr uint64_t kMaxStampLeadSeconds = 2;
+// A record with a longer delay is late. Ordinary batching and failovers take less.
+inline constexpr uint32_t kLateSeconds = 5;
 // A delay is the most seconds by which stamps precede their arrival. This one has no bound.
 inline constexpr uint32_t kUnknownDelay = std::numeric_limits<uint32_t>::max();
 

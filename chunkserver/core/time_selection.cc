@@ -9,8 +9,6 @@ namespace appendfs {
 namespace {
 
 constexpr int kMaxSelectedRanges = 16'384;
-// Ordinary batching and failovers delay a record by less than this.
-constexpr uint64_t kLateSeconds = 5;
 constexpr uint64_t kNoEnd = std::numeric_limits<uint64_t>::max();
 
 uint64_t SecondsBefore(uint64_t second, uint64_t seconds) {

@@ -38,14 +38,18 @@ std::string DescribeOutage(const absl::Status& cause) {
                 FromAbsl(cause.message()));
 }
 
-FollowOptions FollowLinesOptions(const Warn& warn) {
+FollowOptions FollowLinesOptions(const Warn& warn, WarnOfFile warn_of_file) {
+  if (!warn_of_file)
+    warn_of_file = [warn](const std::string& path, FileWarning kind) {
+      GapReport(/*lists_all=*/true, warn).OfFiles()(path, kind);
+    };
   FollowOptions options{.max_record_bytes = kMaxSearchLineBytes, .check_access = CheckUserAccess};
-  options.accepts = [warn](const std::string& path, File& file,
-                           uint64_t size) -> absl::StatusOr<bool> {
-    APPENDFS_ASSIGN_OR_RETURN(const bool is_encoded, IsEncoded(file, size));
-    if (is_encoded && warn)
-      warn(StrCat(PrintableName(path), ": is compressed or in UTF-16, and is not followed"));
-    return !is_encoded;
+  options.accepts = [warn_of_file](const std::string& path, File& file,
+                                   uint64_t size) -> absl::StatusOr<bool> {
+    APPENDFS_ASSIGN_OR_RETURN(const FileFormat format, FindFormat(file, size));
+    if (format == FileFormat::kEncoded) warn_of_file(path, FileWarning::kNotFollowed);
+    if (format == FileFormat::kBinary) warn_of_file(path, FileWarning::kBinary);
+    return format != FileFormat::kEncoded;
   };
   options.on_event = [warn](const std::string& path, FollowEvent event) {
     if (const std::string_view text = DescribeFollowEvent(event); warn && !text.empty())

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "cli/files/gap_warnings.h"
 #include "client/follow/log_follower.h"
 
 namespace appendfs::cli {
@@ -17,7 +18,8 @@ std::string DescribeOutage(const absl::Status& cause);
 
 // Returns the options with which subcommands follow lines: the user's permissions apply, files that
 // are not plain text are skipped, and `warn`, which may be empty, gets a message for each event.
-FollowOptions FollowLinesOptions(const Warn& warn);
+// With `warn_of_file`, the caller can sum up the files that are not text.
+FollowOptions FollowLinesOptions(const Warn& warn, WarnOfFile warn_of_file = nullptr);
 
 // With `recursive`, a path without wildcards stands for all files at or below it.
 absl::StatusOr<std::vector<LogFollower::Target>> ToFollowTargets(

@@ -37,6 +37,7 @@ std::string_view DescribeFileWarning(FileWarning warning) {
     case FileWarning::kBinary:
       return "is neither text nor in a known format, so any lines in it are not found; store it "
              "uncompressed, or with gzip, zstd, xz, bzip2 or lz4";
+    case FileWarning::kNotFollowed: return "is compressed or in UTF-16, and is not followed";
   }
   return "";
 }

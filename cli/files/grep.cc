@@ -214,7 +214,7 @@ absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::stri
   };
   APPENDFS_ASSIGN_OR_RETURN(
       const std::unique_ptr<MatchFollower> follower,
-      MatchFollower::Create(client, search, paths, {options.files, needs_times, warn, merge.fail}));
+      MatchFollower::Create(client, search, paths, {options.files, needs_times, warn, merge.fail, nullptr, merge.warn}));
   const bool has_several =
       paths.size() > 1 || options.files.recursive || HasWildcard(paths.front());
   LinePrinter printer(options, has_several, search.matcher(), sink);
@@ -224,7 +224,6 @@ absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::stri
   const Selection existing = follower->SelectExisting(paths, select);
   gaps.BeforeResults(existing.gaps);
   APPENDFS_RETURN_IF_ERROR(PrintMerged(client, existing.logs, search, merge, printer).status());
-  gaps.AfterResults();
   const auto print = [&](const LogLine& line) {
     const uint64_t since_ms = options.search.since_ns / 1'000'000;
     const bool is_early =
@@ -233,6 +232,7 @@ absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::stri
   };
   while (!stop || !stop()) {
     denied.Flush();
+    gaps.AfterResults();
     const absl::Status polled = follower->Poll(std::chrono::seconds(1), print);
     APPENDFS_RETURN_IF_ERROR(printer.Flush());
     APPENDFS_RETURN_IF_ERROR(polled);

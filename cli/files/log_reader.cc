@@ -17,9 +17,8 @@ bool IsOlderThan(const SelectedFile& file, uint64_t since_ns) {
 }
 
 bool MayBeLate(const SelectedFile& file) {
-  constexpr uint32_t kMaxBufferedSeconds = 5;
   return !file.status.rotated || file.FirstArrivalNs() == 0 ||
-         file.status.delay_seconds > kMaxBufferedSeconds;
+         file.status.delay_seconds > kLateSeconds;
 }
 
 absl::StatusOr<ReadSource> OpenSelectedFile(Client& client, const SelectedFile& file) {

@@ -40,7 +40,7 @@ absl::StatusOr<std::unique_ptr<MatchFollower>> MatchFollower::Create(
     Client& client, FileSearch& search, const std::vector<std::string>& paths, Options options) {
   std::unique_ptr<MatchFollower> self(new MatchFollower(client, search, std::move(options)));
   const Options& own = self->options_;
-  FollowOptions follow = FollowLinesOptions(own.warn);
+  FollowOptions follow = FollowLinesOptions(own.warn, own.warn_of_file);
   // Chunkservers return no context, so the client has to see every line for it.
   if (!search.options().HasContext()) follow.range_bytes = kMaxReadBytes;
   follow.includes = [&own](const std::string& path) { return own.files.Includes(path); };

@@ -33,6 +33,7 @@ class MatchFollower {
     std::function<void(const absl::Status&)> fail;  // receives the error that ends one log
     // As in FollowOptions. Without it, an outage and its end are warnings.
     std::function<void(const absl::Status&)> on_outage;
+    WarnOfFile warn_of_file = nullptr;  // as in FollowLinesOptions
   };
   // The search needs LineSearch::positions. It and the client must outlive the follower.
   static absl::StatusOr<std::unique_ptr<MatchFollower>> Create(

@@ -95,6 +95,8 @@ class TailRun {
   PlannedFollower follower_;
   std::optional<UndeliveredHostWatch> hosts_;
   DeniedPaths denied_{report_};
+  // The files that may become readable while it follows. They are no failure.
+  DeniedPaths awaited_{[this](const absl::Status& status) { Warn(std::string(status.message())); }};
 };
 
 void TailRun::SwitchTo(std::string_view path) {
@@ -192,7 +194,7 @@ absl::Status TailRun::Print(const std::vector<std::string>& paths) {
 }
 
 FollowOptions TailRun::MakeFollowOptions() {
-  FollowOptions follow = FollowLinesOptions(options_.warn);
+  FollowOptions follow = FollowLinesOptions(options_.warn, warn_of_file_);
   follow.follows_names = options_.by_name || cursor_;
   if (cursor_) follow.cursor = cursor_->saved();
   if (options_.times.is_set() || (cursor_ && options_.from_line == 1))
@@ -221,6 +223,8 @@ FollowOptions TailRun::MakeFollowOptions() {
     // Only a follower can wait for the file to become readable.
     if (event == FollowEvent::kUnreadable && !options_.follow)
       return Fail(WithPath(path, MakeError(v1::ACCESS_DENIED, "permission denied"))).IgnoreError();
+    if (event == FollowEvent::kUnreadable)
+      return awaited_.Add(WithPath(path, MakeError(v1::ACCESS_DENIED, kUnreadableMessage)));
     if (event != FollowEvent::kMissing || options_.follow) return warn(path, event);
     // At the first start, the path is more likely mistyped than between two rotations.
     if (cursor_->saved().empty())
@@ -292,6 +296,7 @@ absl::Status TailRun::Follow(const std::vector<std::string>& paths,
       APPENDFS_RETURN_IF_ERROR(Save(/*is_last=*/false));
       gaps_.AfterResults();
       denied_.Flush();
+      awaited_.Flush();
       if (hosts_)
         for (const GapWarning& warning : hosts_->Poll()) Warn(warning.text);
       if (!options_.follow) Fail(record.status()).IgnoreError();
