@@ -40,6 +40,7 @@ client_spool_sources = files(
   'spool/spool_reader.cc',
   'spool/spool_session.cc',
   'spool/spool_side_files.cc',
+  'spool/spool_totals.cc',
   'spool/spooled_paths.cc',
   'spool/unfinished_lines.cc')
 

@@ -225,9 +225,11 @@ std::optional<uint64_t> OfflineNamespace::UnmovedBytes(InodeId node) {
   std::optional<uint64_t> bytes;
   absl::MutexLock lock(&mutex_);
   if (pending_.PendingFor(node) == nullptr) return bytes;
-  for (const auto& [number, file] : files_) {
+  for (auto at = numbers_.lower_bound({node, InodeId()}); at != numbers_.end() && at->first == node;
+       ++at) {
+    const std::shared_ptr<OfflineFile>& file = files_.at(at->second);
     // During the move, the log of a remembered file counts these bytes too.
-    if (file->inode() == node && (IsProvisional(node) || !file->appender().is_handed_over()))
+    if (IsProvisional(node) || !file->appender().is_handed_over())
       bytes = bytes.value_or(0) + file->appender().FindPendingBytes().bytes;
   }
   return bytes;
@@ -374,8 +376,14 @@ std::optional<FileStatus> OfflineNamespace::StatBase(std::string_view path) {
   return path == names_.base() ? std::optional(ToDoubtfulStatus(names_.root())) : std::nullopt;
 }
 
+bool OfflineNamespace::EraseFile(InodeId number) {
+  const auto erased = files_.extract(number);
+  return erased && numbers_.erase({erased.mapped()->inode(), number}) > 0;
+}
+
 void OfflineNamespace::AddFile(const PendingPath& entry) {
   if (entry.type != v1::REGULAR) return;
+  numbers_.emplace(entry.node, entry.number);
   files_[entry.number] = std::make_shared<OfflineFile>(
       entry.node, components_.ProvisionalAppender(entry.number, entry.path.ToString()),
       components_.max_record_bytes());
@@ -605,13 +613,13 @@ void OfflineNamespace::OnResolved(InodeId number, InodeId inode) {
   if (file != nullptr) OnOpenedToWrite(file->target());
   absl::MutexLock lock(&mutex_);
   names_.MarkUsed(inode);
-  if (files_.erase(number) > 0) resolved_[number] = file;
+  if (EraseFile(number)) resolved_[number] = file;
   MarkResolved(number, inode);
 }
 
 void OfflineNamespace::OnRefused(InodeId number) {
   absl::MutexLock lock(&mutex_);
-  files_.erase(number);
+  EraseFile(number);
   missing_.OnResolved(number, InodeId());
   pending_.OnRefused(number);
 }

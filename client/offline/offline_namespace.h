@@ -160,6 +160,7 @@ class OfflineNamespace {
   absl::StatusOr<const PendingPath*> AddEntry(InodeId node, v1::FileType type, OfflinePath path,
                                               const OfflineAccess::Caller& caller)
       ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
+  bool EraseFile(InodeId number) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   void AddFile(const PendingPath& entry) ABSL_EXCLUSIVE_LOCKS_REQUIRED(mutex_);
   InodeId KnownLogOf(InodeId inode) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
   std::shared_ptr<File> FindWriter(InodeId node) const ABSL_SHARED_LOCKS_REQUIRED(mutex_);
@@ -192,6 +193,8 @@ class OfflineNamespace {
   // The node and the number of each entry that has resolved to another file than its real node.
   std::set<std::pair<InodeId, InodeId>> redirects_ ABSL_GUARDED_BY(mutex_);
   std::map<InodeId, std::shared_ptr<OfflineFile>> files_ ABSL_GUARDED_BY(mutex_);  // by number
+  std::set<std::pair<InodeId, InodeId>> numbers_
+      ABSL_GUARDED_BY(mutex_);  // their nodes and numbers
   // The real files that are open for writing, by log id and inode.
   std::map<std::pair<InodeId, InodeId>, std::weak_ptr<File>> writers_ ABSL_GUARDED_BY(mutex_);
   // The open files whose path has been resolved, by number.

@@ -35,7 +35,7 @@ absl::StatusOr<std::unique_ptr<Spool>> Spool::Open(FileSystem& disk, const Clock
   spool->records_in_doubt_ = spool->core_->RecordsInDoubt();
   absl::MutexLock lock(&spool->mutex_);
   spool->contents_ = spool->core_->GetContents();
-  spool->shares_ = spool->core_->GetShares();
+  spool->core_->UpdateShares(spool->shares_);
   return spool;
 }
 
@@ -154,7 +154,7 @@ void Spool::KeepReserve() {
   thread_.Post([this] {
     core_->KeepReserve();
     absl::MutexLock lock(&mutex_);
-    shares_ = core_->GetShares();
+    core_->UpdateShares(shares_);
     contents_ = core_->GetContents();
   });
 }
@@ -344,12 +344,11 @@ void Spool::Work() {
   // A request for a discarded batch can have kept the appender of an empty file alive.
   for (const Request& request : requests)
     if (!core_->Has(request.inode)) output.empty.push_back(request.inode);
-  SpoolShares shares = core_->GetShares();
   {
     absl::MutexLock lock(&mutex_);
     requested_bytes_ -= put;
     requested_provisional_bytes_ -= put_provisional;
-    std::swap(shares_, shares);
+    core_->UpdateShares(shares_);
     contents_ = core_->GetContents();
     for (const Request& request : requests)
       if (const auto known = files_.find(request.inode); known != files_.end())

@@ -309,33 +309,47 @@ void SpoolCore::UpdateBudget() {
   journal_->set_segment_bytes(budget_.segment_bytes());
 }
 
-SpoolShares SpoolCore::GetShares() const {
-  SpoolShares shares{.budget = budget_};
-  absl::flat_hash_map<std::string_view, uint64_t> paths;
-  const auto add = [&](std::string_view name, uint64_t bytes) {
-    if (!name.empty())
-      paths[name] += bytes;
-    else if (budget_.IsLarge(bytes))
-      shares.budget.AddLarge(bytes);
-  };
-  const std::map<InodeId, std::string>& names = refused_.paths().names();
-  for (const auto& [inode, queue] : queues_) {
-    shares.logs[inode].bytes = queue.journal_bytes();
-    const auto name = names.find(inode);
-    add(name == names.end() ? std::string_view() : name->second, queue.journal_bytes());
+void SpoolCore::UpdateTotals(const std::set<InodeId>& files) {
+  for (const InodeId inode : files) {
+    const auto found = queues_.find(inode);
+    if (found == queues_.end()) {
+      totals_.Set(inode, std::nullopt);
+      continue;
+    }
+    const Queue& queue = found->second;
+    SpoolTotals::Log log{refused_.paths().NameOf(inode), queue.journal_bytes(),
+                         queue.written.size(), queue.size()};
+    if (queue.size() > 0)
+      log.oldest_ns = queue.written.empty() ? queue.unwritten.front().batch.written.wall_ns
+                                            : queue.written.front().time.wall_ns;
+    if (IsProvisional(inode)) {  // its sequences belong to no session
+      log.provisional_files = queue.size() > 0 ? 1 : 0;
+      for (const Unwritten& one : queue.unwritten)
+        log.unwritten_provisional_bytes += one.batch.bytes.size();
+    } else {
+      if (queue.size() > 0) log.held = {queue.SequenceAt(0), queue.SequenceAt(queue.size() - 1)};
+      // The next mount would recover the unmarked batches again. Their sequence numbers are not
+      // kept, so the range starts at zero.
+      if (!queue.unmarked.empty()) log.held = {Sequence(), std::max(log.held.newest, queue.gone)};
+    }
+    totals_.Set(inode, std::move(log));
   }
+}
+
+void SpoolCore::UpdateShares(SpoolShares& shares) {
+  UpdateTotals(changed_);
+  shares.budget = budget_;
+  shares.refused_bytes.clear();
+  std::map<std::string, uint64_t> by_name;
   for (const auto& [name, saved] : refused_.saved()) {
-    add(saved.log_name, saved.bytes);
-    if (!budget_.IsLarge(saved.bytes) && !Has(saved.inode)) continue;
-    shares.logs[saved.inode].bytes += saved.bytes;
-    shares.logs[saved.inode].refused_bytes += saved.bytes;
+    if (!saved.log_name.empty())
+      by_name[saved.log_name] += saved.bytes;
+    else if (budget_.IsLarge(saved.bytes))
+      shares.budget.AddLarge(saved.bytes);
+    if (budget_.IsLarge(saved.bytes) || Has(saved.inode))
+      shares.refused_bytes[saved.inode] += saved.bytes;
   }
-  for (const auto& [name, bytes] : paths) {
-    if (!budget_.IsLarge(bytes)) continue;
-    shares.budget.AddLarge(bytes);
-    shares.large_paths.emplace(name, bytes);
-  }
-  return shares;
+  totals_.UpdateShares(std::move(by_name), shares);
 }
 
 absl::StatusOr<SpooledBatch> SpoolCore::Get(const Queue& queue, size_t index) const {
@@ -564,9 +578,7 @@ absl::Status SpoolCore::MarkInPlace() {
 bool SpoolCore::NeedsCompaction() const {
   if (IsErasing()) return true;
   if (journal_->segments() < 2) return false;
-  uint64_t waits = held_bytes_;
-  for (const auto& [inode, queue] : queues_)
-    waits += queue.written.size() * spool_format::kRecordHeaderBytes;
+  const uint64_t waits = held_bytes_ + totals_.written_batches() * spool_format::kRecordHeaderBytes;
   const uint64_t dead = journal_->bytes() - std::min(journal_->bytes(), waits);
   return dead >= waits + 4 * budget_.segment_bytes() || budget_.NeedsCompaction(dead);
 }
@@ -682,6 +694,7 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
   }
   compacting_ = false;
   UpdateBudget();
+  UpdateTotals(changed_);
   // Small segments are copied two at a time, so that compaction keeps ahead of the writers.
   int steps = 2 * budget_.segment_bytes() <= kMaxCompactionBytes ? 2 : 1;
   const bool was_erasing = IsErasing();
@@ -713,6 +726,7 @@ SpoolCore::Output SpoolCore::Work(Duration now) {
     if (!IsProvisional(inode)) undeliverable_.erase(inode);
     queues_.erase(inode);
   }
+  UpdateTotals(changed);
   if (!error_.ok()) {  // after a disk error, the next Work processes these files again
     for (InodeId inode : changed)
       if (queues_.contains(inode)) changed_.insert(inode);
@@ -731,7 +745,8 @@ Duration SpoolCore::NextWork() const {
   return unwritten_.empty() ? Duration::max() : next_write_;
 }
 
-SpoolContents SpoolCore::GetContents() const {
+SpoolContents SpoolCore::GetContents() {
+  UpdateTotals(changed_);
   SpoolContents contents;
   contents.bytes = held_bytes_ + unwritten_bytes_;
   contents.files = queues_.size();
@@ -748,37 +763,13 @@ SpoolContents SpoolCore::GetContents() const {
     contents.error =
         MakeError(v1::NO_SPACE, "the disk has too few free inodes for another file in refused/");
   contents.is_draining = is_draining_;
-  uint64_t oldest = std::numeric_limits<uint64_t>::max();
-  contents.held = SequenceRange::Empty();
-  for (const auto& [inode, queue] : queues_) {
-    const bool is_provisional = IsProvisional(inode);
-    contents.provisional_files += is_provisional && queue.size() > 0 ? 1 : 0;
-    if (is_provisional)
-      for (const Unwritten& one : queue.unwritten)
-        contents.unwritten_provisional_bytes += one.batch.bytes.size();
-    const auto hold = [&held = contents.held, is_provisional](Sequence first, Sequence last) {
-      // The sequences of a provisional inode belong to no session.
-      if (!is_provisional) held = {std::min(held.oldest, first), std::max(held.newest, last)};
-    };
-    // The next mount would recover the unmarked batches again. Their sequence numbers are not kept,
-    // so the range starts at zero.
-    if (!queue.unmarked.empty()) hold(Sequence(), queue.gone);
-    if (!queue.written.empty()) hold(queue.written.front().sequence, queue.written.back().sequence);
-    if (!queue.unwritten.empty())
-      hold(queue.unwritten.front().batch.sequence, queue.unwritten.back().batch.sequence);
-    contents.batches += queue.size();
-    if (!queue.written.empty())
-      oldest = std::min(oldest, queue.written.front().time.wall_ns);
-    else if (!queue.unwritten.empty())
-      oldest = std::min(oldest, queue.unwritten.front().batch.written.wall_ns);
-  }
-  if (contents.batches > 0) contents.oldest_ns = oldest;
+  totals_.AddTo(contents);
   contents.room_bytes = budget_.RoomFor(contents.bytes, contents.batches);
   return contents;
 }
 
 absl::Status SpoolCore::CheckInvariants() const {
-  uint64_t held = 0, unwritten = 0, loaded = 0;
+  uint64_t held = 0, unwritten = 0, loaded = 0, written_batches = 0;
   for (const auto& [inode, queue] : queues_) {
     APPENDFS_INVARIANT(queue.loaded <= queue.size());
     // Otherwise nothing would ever write these batches to the disk.
@@ -792,10 +783,12 @@ absl::Status SpoolCore::CheckInvariants() const {
     APPENDFS_INVARIANT(its_written == queue.written_bytes && its_loaded == queue.loaded_bytes);
     for (const Unwritten& one : queue.unwritten) held += one.moved ? one.moved->bytes : 0;
     held += its_written;
+    written_batches += queue.written.size();
     loaded += its_loaded;
   }
   APPENDFS_INVARIANT(held == held_bytes_ && unwritten == unwritten_bytes_);
   APPENDFS_INVARIANT(loaded == loaded_bytes_);
+  APPENDFS_INVARIANT(!changed_.empty() || written_batches == totals_.written_batches());
   return absl::OkStatus();
 }
 

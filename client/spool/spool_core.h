@@ -16,6 +16,7 @@
 #include "client/spool/dead_letter_files.h"
 #include "client/spool/journal.h"
 #include "client/spool/spool_shares.h"
+#include "client/spool/spool_totals.h"
 #include "client/spool/spool_types.h"
 #include "common/clock.h"
 #include "common/os/file_system.h"
@@ -126,8 +127,9 @@ class SpoolCore {
 
   // Returns the bytes that are on the local disk or about to be written.
   uint64_t disk_bytes() const { return journal_->bytes() + unwritten_bytes_; }
-  SpoolContents GetContents() const;
-  SpoolShares GetShares() const;
+  SpoolContents GetContents();
+  // Every call must get the same object.
+  void UpdateShares(SpoolShares& shares);
   absl::Status CheckInvariants() const;
 
  private:
@@ -200,6 +202,7 @@ class SpoolCore {
   // Returns true if the file's oldest batch is about to be dropped or refused without being sent.
   bool IsDiscarding(InodeId inode, const Queue& queue) const;
   void UpdateBudget();
+  void UpdateTotals(const std::set<InodeId>& files);
   bool IsErasing() const {
     return journal_->segments() > 0 && journal_->oldest() <= erase_through_;
   }
@@ -239,6 +242,7 @@ class SpoolCore {
   Duration next_reserve_at_{};
   std::unique_ptr<SpoolJournal> journal_;
   std::map<InodeId, Queue> queues_;
+  SpoolTotals totals_;                        // current except for the files in `changed_`
   std::set<InodeId> changed_;                 // files for the next Work to process
   std::set<InodeId> unwritten_;               // files with batches or marks still to be written
   std::vector<spool_format::Record> moves_;   // moves still to be written

@@ -103,11 +103,14 @@ TEST_F(SpoolCoreTest, RefusedRecords_CountForTheirPathAfterARestart) {
   core_->RefuseAll(InodeId(5), MakeError(v1::NO_ENTRY, "gone"));
   Work();
   Restart(/*power=*/true);
-  EXPECT_EQ(core_->GetShares().HoldingOf(InodeId(6), "a.log").bytes, 50'000u);
-  EXPECT_FALSE(core_->GetShares().budget.FitsCommonPart({10'000}));
+  SpoolShares shares;
+  core_->UpdateShares(shares);
+  EXPECT_EQ(shares.HoldingOf(InodeId(6), "a.log").bytes, 50'000u);
+  EXPECT_FALSE(shares.budget.FitsCommonPart({10'000}));
   ASSERT_TRUE(disk_.Remove("/spool/refused/a.log.inode-5").ok());
   core_->Recount();
-  EXPECT_TRUE(core_->GetShares().budget.FitsCommonPart({10'000}));
+  core_->UpdateShares(shares);
+  EXPECT_TRUE(shares.budget.FitsCommonPart({10'000}));
 }
 
 TEST_F(SpoolCoreTest, LastInodes_AreNotTakenForRefusedRecords) {
