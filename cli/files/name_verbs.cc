@@ -1,8 +1,12 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
+#include <atomic>
 #include <iostream>
+#include <optional>
+#include <ranges>
 #include <set>
+#include <span>
 
 #include "cli/files/verbs.h"
 #include "cli/support/access.h"
@@ -15,12 +19,15 @@
 #include "cli/support/paths.h"
 #include "client/meta/path.h"
 #include "common/str_cat.h"
+#include "common/util/parallel.h"
 #include "common/util/plural.h"
 
 namespace appendfs::cli {
 namespace {
 
 constexpr uint32_t kRemovalPageSize = 1000;
+// Removals that are sent together share the master's commits.
+constexpr int kConcurrentRemovals = 16;
 
 // Removes the contents of a directory recursively. An entry that cannot be removed is reported and
 // stays, together with its ancestors.
@@ -45,8 +52,13 @@ class Removal {
       // As in rm(1), an empty directory can be removed without read permission.
       if (const absl::Status allowed = MayList(client_, directory, path); !allowed.ok())
         return Fail(allowed);
-      for (const DirectoryEntry& entry : page->entries) {
-        all &= RemoveEntry({directory, path, entry.name}, entry);
+      const auto are_files = [](const DirectoryEntry& a, const DirectoryEntry& b) {
+        return a.type != v1::DIRECTORY && b.type != v1::DIRECTORY;
+      };
+      for (const auto entries : page->entries | std::views::chunk_by(are_files)) {
+        all &= entries.front().type == v1::DIRECTORY
+                   ? RemoveDirectory({directory, path, entries.front().name}, entries.front().inode)
+                   : RemoveFiles(directory, path, entries);
         if (master_down_) return false;
       }
       after = page->end || page->entries.empty() ? "" : page->entries.back().name;
@@ -55,14 +67,30 @@ class Removal {
   }
 
  private:
-  bool RemoveEntry(const ParentEntry& location, const DirectoryEntry& entry) {
+  bool RemoveDirectory(const ParentEntry& location, InodeId inode) {
     const std::string path = Join(location.parent_path, location.name);
-    const bool is_directory = entry.type == v1::DIRECTORY;
     absl::Status status = MayRemove(client_, location);
-    if (status.ok() && is_directory && !RemoveContents(entry.inode, path)) return false;
-    if (status.ok())
-      status = is_directory ? client_.RemoveDirectory(location.parent, location.name)
-                            : client_.Unlink(location.parent, location.name);
+    if (status.ok() && !RemoveContents(inode, path)) return false;
+    if (status.ok()) status = client_.RemoveDirectory(location.parent, location.name);
+    return Count(path, /*is_directory=*/true, status);
+  }
+  bool RemoveFiles(InodeId directory, const std::string& path,
+                   std::span<const DirectoryEntry> files) {
+    std::vector<std::optional<absl::Status>> results(files.size());
+    std::atomic<bool> is_down = false;
+    ForEachIndex(files.size(), kConcurrentRemovals, [&](size_t i) {
+      if (is_down) return;
+      results[i] = MayRemove(client_, {directory, path, files[i].name});
+      if (results[i]->ok()) results[i] = client_.Unlink(directory, files[i].name);
+      if (IsTransient(*results[i])) is_down = true;
+    });
+    bool all = true;
+    for (size_t i = 0; i < files.size(); ++i)
+      if (results[i] && !(master_down_ && IsTransient(*results[i])))
+        all &= Count(Join(path, files[i].name), /*is_directory=*/false, *results[i]);
+    return all;
+  }
+  bool Count(const std::string& path, bool is_directory, const absl::Status& status) {
     if (!status.ok() && !HasReason(status, v1::NO_ENTRY)) return Fail(WithPath(path, status));
     ++removed_;
     if (options_.on_removed) options_.on_removed(path, is_directory);
@@ -71,7 +99,7 @@ class Removal {
   bool Fail(const absl::Status& status) {
     report_(status);
     if (first_failure_.ok()) first_failure_ = status;
-    master_down_ = IsTransient(status);
+    master_down_ |= IsTransient(status);
     return false;
   }
 
