@@ -17,8 +17,6 @@ constexpr size_t kMinAtomBytes = 3;  // shorter substrings occur in almost any t
 constexpr size_t kMaxNeedles = 8;    // each needle needs its own scan of the text
 // With more atoms than this, choosing needles costs more than it saves.
 constexpr size_t kMaxAtoms = 64;
-constexpr int64_t kMaxRegexMemory = 32
-                                    << 20;  // RE2's DFA memory in bytes; beyond it matching is slow
 
 bool IsAscii(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return (c & 0x80) == 0; });
@@ -69,14 +67,15 @@ LinePattern::LinePattern() : expression_(std::make_unique<Expression>()) {}
 LinePattern::~LinePattern() = default;
 
 absl::StatusOr<std::shared_ptr<const LinePattern>> LinePattern::Compile(std::string_view pattern,
-                                                                        bool ignore_case) {
+                                                                        bool ignore_case,
+                                                                        int64_t max_memory) {
   if (pattern.size() > kMaxBytes)
     return MakeError(v1::INVALID, StrCat("the pattern has ", pattern.size(),
                                          " bytes; the limit is ", kMaxBytes));
   re2::RE2::Options options;
   options.set_log_errors(false);
   options.set_never_capture(true);
-  options.set_max_mem(kMaxRegexMemory);
+  options.set_max_mem(max_memory);
   options.set_case_sensitive(!ignore_case);
   if (ToValidUtf8(pattern) != pattern) options.set_encoding(re2::RE2::Options::EncodingLatin1);
   const re2::StringPiece text(pattern.data(), pattern.size());

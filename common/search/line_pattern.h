@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -19,9 +20,11 @@ namespace appendfs {
 class LinePattern {
  public:
   static constexpr size_t kMaxBytes = 64 << 10;
-  // Returns INVALID, with RE2's explanation, if the pattern is malformed.
-  static absl::StatusOr<std::shared_ptr<const LinePattern>> Compile(std::string_view pattern,
-                                                                    bool ignore_case);
+  static constexpr int64_t kMaxMemory = 32 << 20;  // for RE2's automata; beyond it matching is slow
+
+  // Returns INVALID, with RE2's explanation, if the pattern is malformed or needs more memory.
+  static absl::StatusOr<std::shared_ptr<const LinePattern>> Compile(
+      std::string_view pattern, bool ignore_case, int64_t max_memory = kMaxMemory);
 
   ~LinePattern();
   LinePattern(const LinePattern&) = delete;
@@ -33,6 +36,9 @@ class LinePattern {
   // in the text, ignoring case, where U+212A counts as k and U+017F as s.
   bool MayMatchIn(absl::FunctionRef<bool(const std::string&)> contains) const;
 
+  // The strings that MayMatchIn looks up, and its result if a text has those with these indexes.
+  const std::vector<std::string>& atoms() const { return atoms_; }
+  bool MayMatchWith(const std::vector<int>& atoms) const;
   // Returns ASCII strings of which every matching line contains at least one, ignoring case. The
   // list is empty if no such strings are known.
   const std::vector<std::string>& needles() const { return needles_; }
@@ -44,10 +50,9 @@ class LinePattern {
   struct Expression;  // holds the RE2 objects, to keep RE2 out of this header
   LinePattern();
   void FindNeedles(std::string_view pattern, bool ignore_case);
-  bool MayMatchWith(const std::vector<int>& atoms) const;
 
   std::unique_ptr<Expression> expression_;
-  std::vector<std::string> atoms_;  // the strings that MayMatchIn looks up
+  std::vector<std::string> atoms_;
   std::vector<std::string> needles_;
   bool is_literal_ = false;
   std::string literal_;
