@@ -178,6 +178,8 @@ struct ChunkserverProcess::Components {
   std::unique_ptr<PeerStreams> peers;
   std::unique_ptr<Engine> engine;
   std::unique_ptr<ChunkReader> reader;
+  std::unique_ptr<WordIndex> word_index;
+  std::unique_ptr<WordIndexer> indexer;
   std::unique_ptr<LineSearcher> searcher;
   std::unique_ptr<Compressor> compressor;
   std::unique_ptr<FetchClient> fetcher;
@@ -268,12 +270,16 @@ absl::Status ChunkserverProcess::Components::Start(
 
   readers = std::make_unique<DiskReaders>(*store, clock);
   reader = std::make_unique<ChunkReader>(*engine, *store, readers.get());
-  searcher = std::make_unique<LineSearcher>(*reader, *store);
+  word_index = std::make_unique<WordIndex>(*fs, *store, clock);
+  indexer = std::make_unique<WordIndexer>(*word_index, clock);
+  searcher = std::make_unique<LineSearcher>(
+      *reader, *store, LineSearcher::Background{*word_index, *indexer, *timers});
   compressor = std::make_unique<Compressor>(*store, clock);
   metrics->SetActivityCallback([this] {
     const ForwardingCounters forwarding = engine->forwarding_counters();
     return ServerMetrics::Activity{forwarding.forwarded_bytes, forwarding.resent_bytes,
-                                   compressor->backlog_bytes()};
+                                   compressor->backlog_bytes(), searcher->excluded_chunks(),
+                                   searcher->unindexed_chunks()};
   });
   fetcher = std::make_unique<FetchClient>(*membership, *links, *timers, clock);
   recall_fetcher = std::make_unique<RecallFetcher>(*fetcher);
@@ -448,7 +454,8 @@ void ChunkserverProcess::Components::Stop() {
   if (verify_pool) verify_pool->Stop();
   if (peers) peers->Stop();
   if (links) links->Stop();
-  searcher.reset();  // all threads that start searches have stopped
+  if (searcher) searcher->Stop();  // the engine may still confirm the lengths for a sift
+  indexer.reset();
   if (leases) leases->Stop();
   if (ticker) ticker->Stop();
   timers.reset();

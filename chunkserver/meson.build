@@ -91,10 +91,17 @@ chunkserver_engine_sources = files(
 # Searches replicas for matching lines.
 chunkserver_search_sources = files(
   'search/chunk_scan.cc',
+  'search/chunk_sifter.cc',
+  'search/chunk_words.cc',
+  'search/index_segment.cc',
   'search/line_searcher.cc',
   'search/replica_search.cc',
   'search/search_pool.cc',
   'search/search_queue.cc',
+  'search/word_bits.cc',
+  'search/word_index.cc',
+  'search/word_indexer.cc',
+  'search/word_query.cc',
   'search/word_table.cc')
 
 # Compresses replicas at rest in the background.

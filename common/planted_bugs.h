@@ -100,6 +100,11 @@
 // catch these (tools/dev/sim.sh).
 #define APPENDFS_PLANTED_IN_DRIVERS(X) \
   X(kAnswerUnagreed, 0, "acknowledge a change before a quorum of masters has it") \
+  X(kStaleSummary, 0, "sift a file by a summary from before its last change") \
+  X(kKeepWordsOfOldEpoch, 0, "keep the words of a growing chunk across a recovery") \
+  X(kTrustDamagedSegment, 0, "ignore the checksums of the word index") \
+  X(kTrustSegmentOfOtherBytes, 0, "use a segment that has another length or checksum for a chunk") \
+  X(kExcludeCutLine, 0, "exclude a chunk whose line continues in another frame or chunk") \
   X(kKeepStaleTimes, 0, "keep the append times of a copy from an abandoned recovery") \
   X(kDropQueuedRecovery, 0, "never start a recovery that was queued for the background") \
   X(kFailInDoubt, 0, "report failure for a change that the next leader may have") \

@@ -38,6 +38,10 @@ class ChunkSearcher {
   virtual void Scan(SearchId, v1::ScanRequest, ScanAnswer answer) {
     std::move(answer)(MakeError(v1::NOT_SUPPORTED, "this server does not scan chunks"));
   }
+  // Like Scan, for a request with `sift`. The arguments are as for ChunkSifter.
+  virtual void Sift(SearchId, v1::ScanRequest, v1::SiftedChunks, ScanAnswer answer) {
+    std::move(answer)(MakeError(v1::NOT_SUPPORTED, "this server does not sift chunks"));
+  }
 };
 
 }  // namespace appendfs

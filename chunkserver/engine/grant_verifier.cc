@@ -23,8 +23,8 @@ absl::Status GrantVerifier::Denial(const Subject& guest, ChunkHandle chunk,
 }
 
 absl::StatusOr<Grant> GrantVerifier::Open(const Subject& guest, std::string_view grant,
-                                          ChunkHandle chunk) {
-  absl::StatusOr<Grant> claims = keys_.Open(grant);
+                                          ChunkHandle chunk, std::string_view covered) {
+  absl::StatusOr<Grant> claims = keys_.Open(grant, covered);
   if (HasReason(claims.status(), v1::GRANT_OUTDATED) && GrantKeyNumber(grant) > keys_.newest())
     RequestKeys();
   if (claims.ok() && claims->guest != guest.number) return Denial(guest, chunk, "for another host");

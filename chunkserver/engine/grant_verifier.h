@@ -10,6 +10,7 @@
 #include "common/security/grant.h"
 #include "common/security/subject.h"
 #include "common/status.h"
+#include "proto/search.pb.h"
 
 namespace appendfs {
 
@@ -33,9 +34,14 @@ class GrantVerifier {
   // the guest read. The caller must check that the chunk belongs to it.
   absl::StatusOr<InodeId> ReadableFile(const Subject& guest, std::string_view grant,
                                        ChunkHandle chunk);
+  // Returns OK if a master has given this list of chunks to the guest.
+  absl::Status VerifyList(const Subject& guest, const v1::Sift& sift) {
+    return Open(guest, sift.grant(), ChunkHandle(), sift.chunks()).status();
+  }
 
  private:
-  absl::StatusOr<Grant> Open(const Subject& guest, std::string_view grant, ChunkHandle chunk);
+  absl::StatusOr<Grant> Open(const Subject& guest, std::string_view grant, ChunkHandle chunk,
+                             std::string_view covered = "");
   static absl::Status Denial(const Subject& guest, ChunkHandle chunk, std::string_view problem);
   void RequestKeys();
 

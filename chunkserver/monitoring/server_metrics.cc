@@ -62,6 +62,12 @@ void AddActivity(const ServerMetrics::Activity& activity,
   all.push_back(GaugeFamily("appendfs_compression_backlog_bytes",
                             "Uncompressed size of the replicas that are waiting for compression.",
                             static_cast<double>(activity.compression_backlog_bytes)));
+  all.push_back(CounterFamily("appendfs_search_excluded_chunks_total",
+                              "Chunks that searches have left out, because they have no match.",
+                              static_cast<double>(activity.excluded_chunks)));
+  all.push_back(CounterFamily("appendfs_search_unindexed_chunks_total",
+                              "Chunks for which a search has found the word index behind.",
+                              static_cast<double>(activity.unindexed_chunks)));
 }
 
 }  // namespace

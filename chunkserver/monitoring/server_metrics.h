@@ -32,6 +32,7 @@ class ServerMetrics final : public StoreObserver,
   struct Activity {
     uint64_t forwarded_bytes = 0, resent_bytes = 0;
     uint64_t compression_backlog_bytes = 0;
+    uint64_t excluded_chunks = 0, unindexed_chunks = 0;
   };
   // Sets the function that Collect calls for them. Call this before the first Collect.
   void SetActivityCallback(std::function<Activity()> read) { read_activity_ = std::move(read); }

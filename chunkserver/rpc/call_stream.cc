@@ -1,6 +1,8 @@
 #include "chunkserver/rpc/call_stream.h"
 
 #include <algorithm>
+#include <array>
+#include <utility>
 #include <vector>
 
 #include "absl/hash/hash.h"
@@ -10,9 +12,10 @@
 namespace appendfs {
 namespace {
 
-constexpr int64_t kCallBytes = 1024;  // memory charged for each call
-constexpr int64_t kItemBytes = 256;   // memory charged for each length query in a call
-constexpr int64_t kSpanBytes = 32;    // memory charged for each requested span of a time index
+constexpr int64_t kCallBytes = 1024;     // memory charged for each call
+constexpr int64_t kItemBytes = 256;      // memory charged for each length query in a call
+constexpr int64_t kSpanBytes = 32;       // memory charged for each requested span of a time index
+constexpr int64_t kSiftBytesFactor = 8;  // by which a list of chunks grows when it is decoded
 
 int64_t BytesToCharge(const v1::DataCall& call) {
   switch (call.call_case()) {
@@ -26,7 +29,8 @@ int64_t BytesToCharge(const v1::DataCall& call) {
       return kCallBytes + static_cast<int64_t>(
                               std::min<uint64_t>(call.search().length(), ChunkReader::kMaxBytes));
     case v1::DataCall::kScan:
-      return kCallBytes + kItemBytes * call.scan().items_size() + ChunkReader::kMaxBytes;
+      return kCallBytes + kItemBytes * call.scan().items_size() + ChunkReader::kMaxBytes +
+             kSiftBytesFactor * std::ssize(call.scan().sift().chunks());
     case v1::DataCall::kTimeIndex:
       return kCallBytes +
              kSpanBytes * std::min(call.time_index().limit(), ChunkReader::kMaxTimeSpans);
@@ -201,18 +205,61 @@ void CallStream::Search(PendingCall pending, const v1::SearchRequest& request) {
                           });
 }
 
+ChunkSearcher::ScanAnswer CallStream::AnswerToScan(PendingCall pending) {
+  return [self = Self(), pending](absl::StatusOr<ScannedChunks> scanned) {
+    if (!scanned.ok()) return self->Refuse(pending, scanned.status());
+    v1::DataAnswer header;
+    *header.mutable_scan() = std::move(scanned->header);
+    self->Answer(pending, std::move(header), std::move(scanned->payload));
+  };
+}
+
 void CallStream::Scan(PendingCall pending, v1::ScanRequest request) {
+  if (request.has_sift()) return Sift(pending, std::move(request));
   for (v1::ScanRequest::Item& item : *request.mutable_items())
     if (!authorizer_.Check(ChunkHandle(item.handle()), item.grant(), v1::RIGHTS_READ).ok())
       item.set_handle(0);
   const SearchId search = SearchIdOf(this, request.search());
-  server_.searcher.Scan(search, std::move(request),
-                        [self = Self(), pending](absl::StatusOr<ScannedChunks> scanned) {
-                          if (!scanned.ok()) return self->Refuse(pending, scanned.status());
-                          v1::DataAnswer header;
-                          *header.mutable_scan() = std::move(scanned->header);
-                          self->Answer(pending, std::move(header), std::move(scanned->payload));
-                        });
+  server_.searcher.Scan(search, std::move(request), AnswerToScan(pending));
+}
+
+// The lengths of open chunks are confirmed first, so that the sift sees all acknowledged lines.
+void CallStream::Sift(PendingCall pending, v1::ScanRequest request) {
+  if (authorizer_.is_guest())
+    if (const absl::Status allowed = server_.grants.VerifyList(*peer_, request.sift());
+        !allowed.ok())
+      return Refuse(pending, allowed);
+  v1::SiftedChunks chunks;
+  const std::string& verdicts = request.sift().verdicts();
+  const auto is_other_size = [&](int size) { return std::cmp_not_equal(size, verdicts.size()); };
+  if (!chunks.ParseFromString(request.sift().chunks()) ||
+      std::ranges::any_of(
+          std::array{chunks.handles_size(), chunks.kinds_size(), chunks.epochs_size(),
+                     chunks.lengths_size(), chunks.checksums_size()},
+          is_other_size))
+    return Refuse(pending, MakeError(v1::INVALID, "the list of chunks is malformed"));
+  v1::TailLengthsRequest lengths;
+  std::vector<int> open;
+  for (int i = 0; i < chunks.handles_size(); ++i) {
+    if (chunks.lengths(i) != 0 || verdicts[static_cast<size_t>(i)] != v1::Sift::UNDECIDED) continue;
+    v1::TailLengthsRequest::Item& item = *lengths.add_items();
+    item.set_handle(chunks.handles(i));
+    item.set_epoch(chunks.epochs(i));
+    open.push_back(i);
+  }
+  const SearchId search = SearchIdOf(this, request.search());
+  server_.reader.TailLengths(lengths, [self = Self(), pending, search, open = std::move(open),
+                                       request = std::move(request), chunks = std::move(chunks)](
+                                          const v1::TailLengthsResponse& confirmed) mutable {
+    std::string& decided = *request.mutable_sift()->mutable_verdicts();
+    for (int i = 0; const int at : open) {
+      const v1::TailLengthsResponse::Item& item = confirmed.items(i++);
+      chunks.set_lengths(at, item.length());
+      if (item.has_error()) decided[static_cast<size_t>(at)] = v1::Sift::REMAINS;
+    }
+    self->server_.searcher.Sift(search, std::move(request), std::move(chunks),
+                                self->AnswerToScan(pending));
+  });
 }
 
 void CallStream::ReadTimes(PendingCall pending, const v1::TimeIndexRequest& request) {

@@ -60,6 +60,8 @@ class CallStream final : public ServerStream<v1::DataAnswer>, public LengthLease
   void Fetch(PendingCall pending, const v1::FetchRequest& request);
   void Search(PendingCall pending, const v1::SearchRequest& request);
   void Scan(PendingCall pending, v1::ScanRequest request);
+  void Sift(PendingCall pending, v1::ScanRequest request);
+  ChunkSearcher::ScanAnswer AnswerToScan(PendingCall pending);
   void ReadTimes(PendingCall pending, const v1::TimeIndexRequest& request);
   void TailLengths(PendingCall pending, v1::TailLengthsRequest request);
   using ResultsByIndex = std::map<int, v1::TailLengthsResponse::Item>;

@@ -1,5 +1,7 @@
 #include "chunkserver/search/line_searcher.h"
 
+#include <malloc.h>
+
 #include <algorithm>
 #include <ctime>
 #include <thread>
@@ -7,6 +9,7 @@
 
 #include "absl/synchronization/notification.h"
 #include "chunkserver/search/chunk_scan.h"
+#include "chunkserver/search/chunk_sifter.h"
 #include "chunkserver/search/replica_search.h"
 
 namespace appendfs {
@@ -16,6 +19,8 @@ constexpr Duration kSearchSlice = std::chrono::milliseconds(100);
 constexpr size_t kMaxScanBytes = 2 << 20;  // of a response, before its last item
 constexpr int kMaxAlsoPatterns = 16;
 constexpr size_t kMaxCachedPatterns = 8;
+// A pattern's automata can take tens of megabytes. A longer search compiles it again.
+constexpr Duration kPatternLifetime = std::chrono::seconds(10);
 constexpr unsigned kMaxThreads = 16;  // disks and memory cannot keep more threads busy
 
 Duration ProcessorTime() {
@@ -26,15 +31,20 @@ Duration ProcessorTime() {
 
 }  // namespace
 
-LineSearcher::LineSearcher(ChunkReader& reader, ChunkStore& store)
+LineSearcher::LineSearcher(ChunkReader& reader, ChunkStore& store,
+                           std::optional<Background> background)
     : reader_(reader),
       store_(store),
+      background_(background),
       pool_("search", std::clamp(std::thread::hardware_concurrency() / 2, 1u, kMaxThreads),
             clock_) {}
 
-LineSearcher::~LineSearcher() {
-  absl::MutexLock lock(&mutex_);
-  stopping_ = true;
+void LineSearcher::Stop() {
+  {
+    absl::MutexLock lock(&mutex_);
+    stopping_ = true;
+  }
+  pool_.Stop();
 }
 
 void LineSearcher::Search(SearchId search, const v1::SearchRequest& request, Answer answer) {
@@ -50,6 +60,33 @@ void LineSearcher::Scan(SearchId search, v1::ScanRequest request, ScanAnswer ans
     if (!admitted.ok()) return std::move(answer)(admitted);
     std::move(answer)(ScanNow(request, should_yield));
   });
+}
+
+void LineSearcher::Sift(SearchId search, v1::ScanRequest request, v1::SiftedChunks chunks,
+                        ScanAnswer answer) {
+  if (!background_) return ChunkSearcher::Sift(search, {}, {}, std::move(answer));
+  Post(search,
+       [this, request = std::move(request), chunks = std::move(chunks), answer = std::move(answer)](
+           const absl::Status& admitted, ShouldYield should_yield) mutable {
+         std::move(answer)(admitted.ok() ? SiftNow(request, chunks, should_yield) : admitted);
+       });
+}
+
+absl::StatusOr<ScannedChunks> LineSearcher::SiftNow(const v1::ScanRequest& request,
+                                                    const v1::SiftedChunks& chunks,
+                                                    ShouldYield should_yield) {
+  const Duration until = clock_.Monotonic() + kSearchSlice;
+  APPENDFS_ASSIGN_OR_RETURN(const auto finder, FinderFor(request.search()));
+  ChunkSifter::Result result =
+      ChunkSifter(store_, background_->index, *finder, request, chunks).Run([&] {
+        return clock_.Monotonic() >= until || should_yield();
+      });
+  background_->indexer.OnMisses(result.misses);
+  excluded_chunks_ += result.excluded;
+  unindexed_chunks_ += result.unindexed;
+  ScannedChunks sifted;
+  sifted.header.set_verdicts(std::move(result.verdicts));
+  return sifted;
 }
 
 ScannedChunks LineSearcher::ScanNow(const v1::ScanRequest& request, ShouldYield should_yield) {
@@ -114,12 +151,15 @@ absl::StatusOr<std::shared_ptr<const LineFinder>> LineSearcher::FinderFor(
   }
   APPENDFS_ASSIGN_OR_RETURN(std::shared_ptr<const LinePattern> pattern,
                             LinePattern::Compile(request.pattern(), request.ignore_case()));
-  // The client checks the lines again, so further patterns can be left to it.
-  LineFinder::Patterns also(request.invert() ? 0 : std::min(request.also_size(), kMaxAlsoPatterns));
-  for (size_t i = 0; i < also.size(); ++i) {
-    APPENDFS_ASSIGN_OR_RETURN(
-        also[i], LinePattern::Compile(request.also(static_cast<int>(i)), request.ignore_case()));
-  }
+  // The client checks the lines again, so further patterns can be left to it. Together they get as
+  // much memory as the first.
+  const int count = request.invert() ? 0 : std::min(request.also_size(), kMaxAlsoPatterns);
+  LineFinder::Patterns also;
+  for (int i = 0; i < count; ++i)
+    if (auto one = LinePattern::Compile(request.also(i), request.ignore_case(),
+                                        LinePattern::kMaxMemory / count);
+        one.ok())
+      also.push_back(*std::move(one));
   auto finder =
       std::make_shared<const LineFinder>(std::move(pattern), request.invert(), std::move(also));
   absl::MutexLock lock(&mutex_);
@@ -128,7 +168,27 @@ absl::StatusOr<std::shared_ptr<const LineFinder>> LineSearcher::FinderFor(
                              request.ignore_case(),
                              finder});
   if (pattern_cache_.size() > kMaxCachedPatterns) pattern_cache_.pop_back();
+  if (background_ && !stopping_)
+    background_->timers.PostAfter(kPatternLifetime,
+                                  [this, cached = finder.get()] { ForgetPattern(cached); });
   return finder;
+}
+
+void LineSearcher::ForgetPattern(const LineFinder* finder) {
+  std::shared_ptr<const LineFinder> last;
+  {
+    absl::MutexLock lock(&mutex_);
+    const auto found = std::ranges::find(pattern_cache_, finder,
+                                         [](const CachedPattern& one) { return one.finder.get(); });
+    if (found == pattern_cache_.end()) return;
+    last = std::move(found->finder);
+    pattern_cache_.erase(found);
+  }
+  // Freeing takes milliseconds, which the timers of appends must not wait for.
+  pool_.Post(SearchId(), [last = std::move(last)](const absl::Status&, ShouldYield) mutable {
+    last.reset();
+    ::malloc_trim(0);
+  });
 }
 
 absl::StatusOr<FoundLines> LineSearcher::SearchNow(const v1::SearchRequest& request,

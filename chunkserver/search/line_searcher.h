@@ -1,7 +1,9 @@
 #pragma once
 
+#include <atomic>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,8 +12,10 @@
 #include "chunkserver/engine/chunk_reader.h"
 #include "chunkserver/engine/chunk_searcher.h"
 #include "chunkserver/search/search_pool.h"
+#include "chunkserver/search/word_indexer.h"
 #include "chunkserver/store/chunk_store.h"
 #include "common/clock.h"
+#include "common/executor.h"
 #include "common/search/line_finder.h"
 
 namespace appendfs {
@@ -21,10 +25,26 @@ namespace appendfs {
 // partial result, so searches take turns (search_queue.h). Thread-safe.
 class LineSearcher final : public ChunkSearcher {
  public:
-  LineSearcher(ChunkReader& reader, ChunkStore& store);
-  ~LineSearcher() override;  // fails the queued searches, then joins the threads
+  // Only a server with these sifts chunks, and frees the patterns of past searches.
+  struct Background {
+    WordIndex& index;
+    WordIndexer& indexer;
+    Executor& timers;  // must stop before the searcher is destroyed
+  };
+
+  LineSearcher(ChunkReader& reader, ChunkStore& store,
+               std::optional<Background> background = std::nullopt);
+  ~LineSearcher() override { Stop(); }
+  // Fails the queued and all later searches, and joins the threads.
+  void Stop();
   void Search(SearchId search, const v1::SearchRequest& request, Answer answer) override;
   void Scan(SearchId search, v1::ScanRequest request, ScanAnswer answer) override;
+  void Sift(SearchId search, v1::ScanRequest request, v1::SiftedChunks chunks,
+            ScanAnswer answer) override;
+
+  // The totals of ChunkSifter::Result.
+  uint64_t excluded_chunks() const { return excluded_chunks_; }
+  uint64_t unindexed_chunks() const { return unindexed_chunks_; }
   // Runs `match` on the pool in a turn of `search`, and waits for it. For searches whose own
   // threads wait for a bucket.
   absl::Status RunInTurn(SearchId search, absl::FunctionRef<void(ShouldYield)> match);
@@ -35,9 +55,14 @@ class LineSearcher final : public ChunkSearcher {
   void Post(SearchId search, SearchPool::Work work);
   absl::StatusOr<FoundLines> SearchNow(const v1::SearchRequest& request, ShouldYield should_yield);
   ScannedChunks ScanNow(const v1::ScanRequest& request, ShouldYield should_yield);
+  absl::StatusOr<ScannedChunks> SiftNow(const v1::ScanRequest& request,
+                                        const v1::SiftedChunks& chunks, ShouldYield should_yield);
+  void ForgetPattern(const LineFinder* finder);
 
   ChunkReader& reader_;
   ChunkStore& store_;
+  const std::optional<Background> background_;
+  std::atomic<uint64_t> excluded_chunks_ = 0, unindexed_chunks_ = 0;
   const SystemClock clock_;
 
   // A recently compiled pattern. Patterns are cached because compiling often takes longer than the

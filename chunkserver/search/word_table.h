@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "chunkserver/search/word_bits.h"
 #include "common/status.h"
 
 namespace appendfs {
@@ -16,7 +17,7 @@ namespace appendfs {
 // so that a search for a rare string skips almost all data. It takes one bit per eight uncompressed
 // bytes (1.6 %).
 //
-// Each row stands for one or more hashed n-grams (NgramSplitter) and has one bit per frame. A
+// Each row stands for one or more hashed n-grams (word_bits.h) and has one bit per frame. A
 // search reads only the rows for the n-grams of its pattern, not the whole table:
 //
 //   "AFSWORD3" | u32 frames | u32 rows | u16 length of first line | u16 length of last line |
@@ -53,11 +54,11 @@ class WordTable {
 
   // Returns for each frame whether it may contain the given string, ignoring case.
   std::vector<bool> FramesWith(std::string_view part);
+  // Returns the bits of each frame. Those in damaged parts of the table are set.
+  std::vector<WordBits> ReadBits();
 
  private:
-  friend class WordTableBuilder;
   WordTable() = default;
-  static uint32_t RowOf(uint64_t part, bool is_letters, uint32_t rows);
   bool HasBit(uint64_t position);
 
   Read read_;
@@ -96,7 +97,7 @@ class WordTableBuilder {
   std::string first_line_, last_line_;
   uint32_t rows_ = 0;
   std::vector<WordTable::Frame> frames_;
-  std::vector<std::vector<bool>> rows_of_;  // for each frame, its bit in every row
+  std::vector<WordBits> rows_of_;  // for each frame
 };
 
 }  // namespace appendfs

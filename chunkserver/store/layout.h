@@ -24,6 +24,7 @@ namespace appendfs::layout {
 //     position                     last known position of the master's log; may be missing
 //     manifest                     how new the sidecars of unsealed replicas are; may be missing
 //     journal/0001.seg ...         segments: preallocated, zero-filled, reused
+//     index/1 ...                  the word index (search/index_segment.h); may be deleted
 //     chunks/00 ... chunks/ff/     by the lowest byte of the handle
 //       00000000000002a7.data      the chunk's bytes, raw, or
 //       00000000000002a7.zst       compressed: "zstd -d" gives the same bytes
@@ -171,6 +172,7 @@ inline std::string ManifestPath(const std::string& dir) { return dir + "/manifes
 inline std::string JournalDirectory(const std::string& dir) { return dir + "/journal"; }
 inline std::string ChunksDirectory(const std::string& dir) { return dir + "/chunks"; }
 
+inline std::string IndexDirectory(const std::string& dir) { return dir + "/index"; }
 inline constexpr uint32_t kFanOut = 256;
 std::string FanOutDirectory(const std::string& dir, uint32_t index);
 inline uint32_t FanOutOf(ChunkHandle handle) {

@@ -29,8 +29,9 @@ std::optional<uint64_t> TakeVarint(std::string_view& text) {
   return std::nullopt;
 }
 
-std::string MacOf(std::string_view content, const v1::GrantKey& key) {
-  return HmacSha256(key.key(), content).substr(0, kMacBytes);
+// The five varints of `content` show where it ends, so no other pair has the same bytes.
+std::string MacOf(std::string_view content, std::string_view covered, const v1::GrantKey& key) {
+  return HmacSha256(key.key(), StrCat(content, covered)).substr(0, kMacBytes);
 }
 
 // Returns the signed part of a grant, which is everything after the HMAC.
@@ -44,12 +45,12 @@ uint64_t NewestOf(const v1::GrantKeys& keys) {
 
 }  // namespace
 
-std::string SignGrant(const Grant& grant, const v1::GrantKey& key) {
+std::string SignGrant(const Grant& grant, const v1::GrantKey& key, std::string_view covered) {
   std::string content;
   for (const uint64_t number : {key.number(), grant.guest, grant.client.value(),
                                 grant.inode.value(), static_cast<uint64_t>(grant.rights)})
     AddVarint(number, content);
-  return MacOf(content, key) + content;
+  return MacOf(content, covered, key) + content;
 }
 
 uint64_t GrantKeyNumber(std::string_view grant) {
@@ -77,7 +78,7 @@ uint64_t GrantKeyring::newest() const {
   return NewestOf(keys_);
 }
 
-absl::StatusOr<Grant> GrantKeyring::Open(std::string_view grant) const {
+absl::StatusOr<Grant> GrantKeyring::Open(std::string_view grant, std::string_view covered) const {
   if (grant.empty())
     return MakeError(v1::ACCESS_DENIED,
                      "a guest needs a master's grant (capability token) for each file, but this "
@@ -100,7 +101,7 @@ absl::StatusOr<Grant> GrantKeyring::Open(std::string_view grant) const {
         v1::GRANT_OUTDATED,
         StrCat("this grant is signed with key ", *number, ", but the newest key on this server is ",
                NewestOf(keys_), ": request a new grant from the master"));
-  if (!ConstantTimeEquals(MacOf(content, *key), mac)) return invalid;
+  if (!ConstantTimeEquals(MacOf(content, covered, *key), mac)) return invalid;
   return Grant{*guest, ClientId(*client), InodeId(*inode), static_cast<v1::Rights>(*rights)};
 }
 

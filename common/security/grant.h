@@ -21,8 +21,9 @@ struct Grant {
   v1::Rights rights = v1::RIGHTS_UNSPECIFIED;
 };
 
-// Returns the signed grant as v1::Chunk carries it. The format is private to this file.
-std::string SignGrant(const Grant& grant, const v1::GrantKey& key);
+// Returns the signed grant as v1::Chunk carries it. The format is private to this file. A grant
+// without an inode is for the list of chunks `covered`, which its signature includes.
+std::string SignGrant(const Grant& grant, const v1::GrantKey& key, std::string_view covered = "");
 // Returns the number of the key that a grant claims to be signed with, without verifying it.
 // Returns 0 if the grant is malformed.
 uint64_t GrantKeyNumber(std::string_view grant);
@@ -38,7 +39,7 @@ class GrantKeyring {
 
   // Verifies and decodes a grant. Returns GRANT_OUTDATED if its key has expired or has not arrived
   // yet, and ACCESS_DENIED if the grant is missing, malformed or forged.
-  absl::StatusOr<Grant> Open(std::string_view grant) const;
+  absl::StatusOr<Grant> Open(std::string_view grant, std::string_view covered = "") const;
 
  private:
   mutable absl::Mutex mutex_;

@@ -5,11 +5,13 @@
 #include <algorithm>
 
 #include "absl/strings/ascii.h"
+#include "chunkserver/search/index_segment.h"
 #include "chunkserver/search/word_table.h"
 #include "common/str_cat.h"
 #include "common/util/byte_codec.h"
 #include "common/util/crc32c.h"
 #include "tests/fuzz/fuzz_target.h"
+#include "tests/master/storage/memory_file.h"
 
 namespace appendfs {
 namespace {
@@ -97,12 +99,45 @@ std::vector<std::string> IndexedTextSeeds() {
   return {std::string{29, 2, 12, 0, 0, 0} + kSeedLog, std::string{5, 0, 90, 60, 0, 0} + kSeedLog};
 }
 
+// No file makes a lookup leave its stripes, or add a frame.
+bool FuzzSegment(std::string_view bytes) {
+  FileBytes content{std::string(bytes)};
+  const MemoryFile file(content);
+  const absl::StatusOr<IndexSegment> segment = IndexSegment::Open(file);
+  if (!segment.ok()) return false;
+  std::vector<uint32_t> all;
+  for (const IndexSegment::Chunk& chunk : segment->chunks())
+    for (uint32_t i = 0; i < chunk.frames; ++i) all.push_back(chunk.first_frame + i);
+  for (const Ngram& ngram : NgramsOf(kSeedLog)) {
+    std::vector<uint32_t> kept = all;
+    CHECK(segment->KeepWith(file, ngram, kept).ok() ? std::ranges::includes(all, kept)
+                                                    : kept == all);
+  }
+  return true;
+}
+
+// chunkserver/search/index_segment.h describes the format.
+void RepairSegment(std::string& segment) {
+  const uint64_t summed = 12 + uint64_t{28} * LoadU32(segment, 8);
+  if (summed <= segment.size()) StoreU32(segment, summed, Crc32cOfRange(segment, 0, summed));
+}
+
+std::vector<std::string> SegmentSeeds() {
+  WordBits bits(kMinWordRows);
+  AddWords(kSeedLog, bits);
+  const ChunkWords chunks[] = {
+      {ChunkHandle(1), sizeof kSeedLog, 7, {{0, std::make_shared<const WordBits>(bits)}}},
+      {ChunkHandle(2), 10}};
+  return {IndexSegment::Encode(chunks)};
+}
+
 }  // namespace
 
 FuzzTarget WordTableTarget() {
   return {"word_table",
           {{"table", WordTableSeeds, FuzzWordTable, RepairWordTable},
-           {"text", IndexedTextSeeds, FuzzIndexedText}}};
+           {"text", IndexedTextSeeds, FuzzIndexedText},
+           {"segment", SegmentSeeds, FuzzSegment, RepairSegment}}};
 }
 
 }  // namespace appendfs

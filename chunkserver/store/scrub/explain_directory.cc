@@ -54,6 +54,8 @@ class Explainer {
       Checkpoint(path);
     else if (path == layout::ScrubPath(directory_))
       Scrub(path);
+    else if (path == layout::IndexDirectory(directory_))
+      Add(path, "the word index for searches; a cache that is built again if it is deleted");
     else if (path == layout::ManifestPath(directory_))
       Add(path, "how new the sidecars of unsealed replicas are, to detect an old copy of one");
     else if (path == layout::PositionPath(directory_))

@@ -118,6 +118,33 @@ TEST_F(GuestLinksTest, BatchRetriedBeforeAndAfterItsCommit_IsCountedOnce) {
   EXPECT_EQ(observer_.appends, std::vector<uint64_t>{7});
 }
 
+TEST_F(GuestLinksTest, Sift_NeedsTheGrantForExactlyItsList) {
+  const auto list_of = [](uint64_t handle) {
+    v1::SiftedChunks chunks;
+    chunks.add_handles(handle);
+    chunks.add_kinds(v1::SiftedChunks::TEXT);
+    chunks.add_epochs(0);
+    chunks.add_lengths(10);
+    chunks.add_checksums(0);
+    return chunks.SerializeAsString();
+  };
+  const auto sift = [&](const std::string& grant) {
+    v1::DataCall call;
+    call.mutable_scan()->mutable_sift()->set_chunks(list_of(1));
+    call.mutable_scan()->mutable_sift()->set_grant(grant);
+    call.mutable_scan()->mutable_sift()->mutable_verdicts()->resize(1);
+    SendCall(call);
+    return answers_->written.back().error().reason();
+  };
+  const Grant own{7, ClientId(5), InodeId(), v1::RIGHTS_READ};
+  const Grant other{8, ClientId(5), InodeId(), v1::RIGHTS_READ};
+  for (const std::string& grant :
+       {std::string(), Granted(v1::RIGHTS_READ), SignGrant(own, key_, list_of(2)),
+        SignGrant(other, key_, list_of(1))})
+    EXPECT_EQ(sift(grant), v1::ACCESS_DENIED);
+  EXPECT_EQ(sift(SignGrant(own, key_, list_of(1))), v1::NOT_SUPPORTED);  // by the fake searcher
+}
+
 TEST_F(GuestLinksTest, ReadsAndSearches_NeedAGrant) {
   for (const bool is_granted : {false, true}) {
     const std::string grant = is_granted ? Granted(v1::RIGHTS_READ) : "";

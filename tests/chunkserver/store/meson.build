@@ -10,6 +10,7 @@ test('chunk_store', executable('chunk_store_test',
     '../core/time_index_test.cc', '../core/time_selection_test.cc',
     '../core/replication_chain_test.cc',
     '../compression/compressor_test.cc', '../compression/compression_throttle_test.cc',
+    '../search/chunk_sifter_test.cc',
     include_directories: root, override_options: test_options,
     dependencies: [chunk_store, sim_file_system, chunkserver_engine, gtest, gmock]),
   suite: 'unit', protocol: 'gtest', priority: 1, timeout: 120)
