@@ -132,6 +132,9 @@ void GuestResponseFilter::FilterSearchPlan(v1::PlanSearchResponse& plan) const {
   }
   for (v1::FilePlan& file : *plan.mutable_files())
     if (file.has_attributes()) FilterPlan(file);
+  for (v1::PlanSearchResponse::SiftList& list : *plan.mutable_sift_lists())
+    list.set_grant(
+        SignGrant({guest_.number, client_, InodeId(), v1::RIGHTS_READ}, guest_.key, list.chunks()));
   LimitHostsToGuest(tables_, guest_.guest_export, plan);
 }
 

@@ -260,6 +260,11 @@ absl::Status GuestRequestFilter::LimitRequest(v1::PlanSearchRequest& request) co
           !CheckModes(guest_.guest_export, tables_, InodeId(inode), wanted).ok())
         inode = 0;
   }
+  if (request.has_summarize() && guest_.guest_export.has_read_as()) {
+    request.mutable_summarize()->set_uid(guest_.guest_export.read_as().uid());
+    request.mutable_summarize()->set_gid(guest_.guest_export.read_as().gid());
+    request.mutable_summarize()->clear_groups();
+  }
   return absl::OkStatus();
 }
 

@@ -25,6 +25,7 @@ class Identities;
 class Locks;
 class PeerRegistry;
 class RotationDriver;
+class SearchSummaries;
 
 // The dependencies of the leader's request handlers. All of them must outlive the handlers.
 struct LeaderContext {
@@ -51,9 +52,10 @@ struct LeaderContext {
   RotationDriver* rotation = nullptr;  // null if logs are not rotated
   // Gets the number of rows that a client's request has read. Optional.
   std::function<void(uint64_t)> on_rows_read;
-  Audit* audit = nullptr;               // null if there is no audit log
-  ActivityMonitor* activity = nullptr;  // null if the busiest logs are not tracked
-  MetaLog* arrival_log = &log;          // for the operations that copy, move or restore files
+  Audit* audit = nullptr;                // null if there is no audit log
+  ActivityMonitor* activity = nullptr;   // null if the busiest logs are not tracked
+  MetaLog* arrival_log = &log;           // for the operations that copy, move or restore files
+  SearchSummaries* summaries = nullptr;  // null if searches are not filtered
 };
 
 }  // namespace appendfs

@@ -1,5 +1,7 @@
 #include "master/calls/master_reads.h"
 
+#include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,6 +14,7 @@
 #include "master/state/reads.h"
 #include "master/state/rotation_rules.h"
 #include "master/state/search_plan.h"
+#include "master/state/sift_planner.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -120,7 +123,12 @@ absl::StatusOr<v1::PlanSearchResponse> MasterReads::Read(
     const v1::PlanSearchRequest& request) const {
   APPENDFS_RETURN_IF_ERROR(CheckSession(request.client_id()));
   const CountedSnapshot tables(context_);
-  v1::PlanSearchResponse plan = PlanSearch(tables, request);
+  std::optional<SiftSources> sources;
+  if (context_.summaries != nullptr)
+    sources.emplace(*context_.summaries,
+                    std::bind_front(&ChunkManager::ChooseSearchedReplica, &context_.chunks),
+                    std::bind_front(&ChunkManager::AddressOf, &context_.chunks));
+  v1::PlanSearchResponse plan = PlanSearch(tables, request, sources ? &*sources : nullptr);
   if (request.with_hosts()) AddUndeliveredHosts(context_, tables, plan);
   for (v1::PlanSearchResponse::Directory& directory : *plan.mutable_directories())
     for (v1::DirectoryEntry& entry : *directory.mutable_listing()->mutable_entries())

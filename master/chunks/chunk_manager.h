@@ -96,6 +96,9 @@ class ChunkManager {
   // Fills in the replicas of a chunk that was read from the tables, with their current addresses:
   // the members of an open chunk, or the known holders of a sealed one.
   virtual void FillLocations(v1::Chunk& chunk) const = 0;
+  // Returns the live replica of a sealed or parked chunk that searches prefer, or none.
+  virtual ServerId ChooseSearchedReplica(ChunkHandle) const { return {}; }
+  virtual std::string AddressOf(ServerId) const { return ""; }
 
   // Called when a client needs the length of an unsealed chunk. If the chunk's recovery is queued,
   // starts it now. Takes no lock while no recovery is queued.

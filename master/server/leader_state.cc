@@ -3,6 +3,7 @@
 #include <grpcpp/impl/codegen/service_type.h>
 
 #include <chrono>
+#include <functional>
 #include <utility>
 
 #include "common/lease/leases.h"
@@ -87,6 +88,7 @@ absl::Status LeaderState::OpenLog() {
                : MakeError(v1::NOT_LEADER, FromAbsl(disk_space.message()));
   };
   options.gate = &open_inodes_;
+  options.before_commit = std::bind_front(&SearchSummaries::BeforeCommit, &summaries_);
   if (dependencies_.replicated_since) options.group_bytes = kGroupBytes;
   options.run_on = dependencies_.run_log_on;
   options.on_failure = [this](const absl::Status& why) {
@@ -155,6 +157,7 @@ absl::Status LeaderState::OpenChunks() {
   arrival_log_ =
       std::make_unique<ArrivalLog>(*opened_.log, *chunks_, clock_, MakeThreadExecutor("arrivals"));
   context_->arrival_log = arrival_log_.get();
+  context_->summaries = &summaries_;
   context_->audit = dependencies_.audit;
   context_->locks = locks_.get();
   activity_ = std::make_unique<ActivityMonitor>(clock_);

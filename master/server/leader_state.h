@@ -23,6 +23,7 @@
 #include "master/jobs/settings.h"
 #include "master/sessions/open_inodes.h"
 #include "master/state/ops/namespace_state_machine.h"
+#include "master/state/search_summaries.h"
 #include "master/storage/group_meta_log.h"
 #include "master/tables/durable_tables.h"
 
@@ -155,6 +156,7 @@ class LeaderState {
   NamespaceStateMachine machine_;
   PolicyFeeds policies_{machine_};
   OpenInodes open_inodes_;
+  SearchSummaries summaries_;
   std::unique_ptr<InodeLeases> inode_leases_;
   std::unique_ptr<ActivityMonitor> activity_;
   std::unique_ptr<MasterCalls> calls_;  // outlives the log and `chunks_`, which reply through it

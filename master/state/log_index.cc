@@ -135,6 +135,20 @@ std::string IndexedLogPrefix(InodeId directory, InodeId log) {
   return StrCat(LogIndexPrefix(directory), "l", layout::IdKey(log));
 }
 
+absl::StatusOr<InodeId> NextIndexedLog(const KeyValueReader& tables, InodeId directory,
+                                       InodeId from) {
+  const std::string first = IndexedLogPrefix(directory, from);
+  const std::string prefix = first.substr(0, first.size() - sizeof(uint64_t));
+  InodeId next;
+  APPENDFS_RETURN_IF_ERROR(
+      tables.Scan(Table::kMeta, prefix, first, [&](std::string_view key, std::string_view) {
+        next =
+            InodeId(layout::DecodeNumber(key.substr(prefix.size(), sizeof(uint64_t))).value_or(0));
+        return false;
+      }));
+  return next;
+}
+
 std::string IndexedAgesPrefix(InodeId directory) { return LogIndexPrefix(directory) + "a"; }
 
 absl::Status AddToLogIndex(KeyValueTransaction& tables, v1::InodeRecord& directory,

@@ -25,6 +25,9 @@ absl::StatusOr<bool> HasLogIndex(const KeyValueReader& tables, const v1::InodeRe
 // Return the prefixes of the keys for the entries, which end in a name, and for one log's files.
 std::string IndexedNamesPrefix(InodeId directory);
 std::string IndexedLogPrefix(InodeId directory, InodeId log);
+// Returns the lowest id from `from` on of a log that has a row, or none.
+absl::StatusOr<InodeId> NextIndexedLog(const KeyValueReader& tables, InodeId directory,
+                                       InodeId from);
 
 // Returns the prefix of the keys for the rotated files, which continue with a second and a name.
 // The second is a lower bound of LastWrittenNs. It is 0 if the file had other hard links when it

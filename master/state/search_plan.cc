@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/container/flat_hash_set.h"
 #include "common/ids.h"
 #include "common/log_chain.h"
 #include "master/state/chunk_pages.h"
@@ -13,6 +14,7 @@
 #include "master/state/lost_names.h"
 #include "master/state/reads.h"
 #include "master/state/rotation_rules.h"
+#include "master/state/sift_planner.h"
 #include "master/tables/layout.h"
 
 namespace appendfs {
@@ -21,6 +23,7 @@ namespace {
 constexpr int kMaxPlanItems = kMaxPage;  // entries, files and chunks
 // 4 GiB. The requests of a larger file are few in comparison with its bytes.
 constexpr uint32_t kMaxPlannedChunks = 64;
+constexpr uint32_t kMaxPrunedPages = 16;  // of names; a larger directory has no summary
 
 using PlannedDirectory = v1::PlanSearchResponse::Directory;
 
@@ -28,8 +31,8 @@ using PlannedDirectory = v1::PlanSearchResponse::Directory;
 class DirectoryPlanner {
  public:
   DirectoryPlanner(const KeyValueReader& tables, const v1::PlanSearchRequest& request,
-                   InodeId inode)
-      : tables_(tables), request_(request), inode_(inode) {}
+                   InodeId inode, const v1::PlanSearchRequest::Subset* subset)
+      : tables_(tables), request_(request), inode_(inode), subset_(subset) {}
 
   absl::StatusOr<PlannedDirectory> Run();
   int items() const { return items_; }
@@ -43,12 +46,12 @@ class DirectoryPlanner {
   absl::Status AddLog(InodeId log, const std::string& name, uint64_t since_ns);
   absl::StatusOr<v1::ListLogsResponse::Log> ListOne(v1::ListLogsRequest request,
                                                     v1::ListLogsRequest::Query query);
-  // Returns the lowest id from `from` on that has a row in the log index, or none.
-  absl::StatusOr<InodeId> NextIndexedLog(InodeId from) const;
+  absl::StatusOr<v1::ReadDirectoryResponse> List() const;
 
   const KeyValueReader& tables_;
   const v1::PlanSearchRequest& request_;
   const InodeId inode_;
+  const v1::PlanSearchRequest::Subset* const subset_;  // may be null
   PlannedDirectory plan_;
   int items_ = 1;
 };
@@ -56,11 +59,8 @@ class DirectoryPlanner {
 absl::StatusOr<PlannedDirectory> DirectoryPlanner::Run() {
   APPENDFS_ASSIGN_OR_RETURN(const v1::Entry own, GetEntry(tables_, inode_));
   *plan_.mutable_attributes() = own.attributes();
-  v1::ReadDirectoryRequest list;
-  list.set_inode(inode_.value());
-  list.set_with_entries(true);
-  list.set_skips_rotated(request_.skips_rotated());
-  APPENDFS_ASSIGN_OR_RETURN(*plan_.mutable_listing(), ReadDirectoryPage(tables_, list));
+  plan_.set_is_pruned(subset_ != nullptr && subset_->ctime_ns() == own.attributes().ctime_ns());
+  APPENDFS_ASSIGN_OR_RETURN(*plan_.mutable_listing(), List());
   APPENDFS_RETURN_IF_ERROR(Count(plan_.listing().entries_size(), plan_.listing().end()));
   if (!request_.with_logs()) return std::move(plan_);
 
@@ -70,8 +70,8 @@ absl::StatusOr<PlannedDirectory> DirectoryPlanner::Run() {
     if (entry.type() == v1::REGULAR && !file.rotated() && current.insert(LogIdOf(file)).second)
       APPENDFS_RETURN_IF_ERROR(AddLog(LogIdOf(file), entry.name(), request_.since_ns()));
   }
-  for (InodeId log;;) {
-    APPENDFS_ASSIGN_OR_RETURN(log, NextIndexedLog(InodeId(log.value() + 1)));
+  for (InodeId log; !plan_.is_pruned();) {
+    APPENDFS_ASSIGN_OR_RETURN(log, NextIndexedLog(tables_, inode_, InodeId(log.value() + 1)));
     if (!log) break;
     if (!current.contains(log)) APPENDFS_RETURN_IF_ERROR(AddLog(log, "", /*since_ns=*/0));
   }
@@ -116,31 +116,62 @@ absl::Status DirectoryPlanner::AddLog(InodeId log, const std::string& name, uint
   return absl::OkStatus();
 }
 
-absl::StatusOr<InodeId> DirectoryPlanner::NextIndexedLog(InodeId from) const {
-  const std::string first = IndexedLogPrefix(inode_, from);
-  const std::string prefix = first.substr(0, first.size() - sizeof(uint64_t));
-  InodeId next;
-  APPENDFS_RETURN_IF_ERROR(
-      tables_.Scan(Table::kMeta, prefix, first, [&](std::string_view key, std::string_view) {
-        next =
-            InodeId(layout::DecodeNumber(key.substr(prefix.size(), sizeof(uint64_t))).value_or(0));
-        return false;
-      }));
-  return next;
+absl::StatusOr<v1::ReadDirectoryResponse> DirectoryPlanner::List() const {
+  v1::ReadDirectoryRequest list;
+  list.set_inode(inode_.value());
+  list.set_with_entries(!plan_.is_pruned());
+  list.set_skips_rotated(request_.skips_rotated() || (plan_.is_pruned() && request_.with_logs()));
+  if (!plan_.is_pruned()) return ReadDirectoryPage(tables_, list);
+  const absl::flat_hash_set<uint64_t> wanted(subset_->entries().begin(), subset_->entries().end());
+  v1::ReadDirectoryResponse kept;
+  for (uint32_t pages = 0; !kept.end() && pages < kMaxPrunedPages; ++pages) {
+    APPENDFS_ASSIGN_OR_RETURN(v1::ReadDirectoryResponse page, ReadDirectoryPage(tables_, list));
+    kept.set_parent(page.parent());
+    kept.set_end(page.end());
+    if (!page.end()) list.set_after(page.entries().rbegin()->name());
+    for (v1::DirectoryEntry& entry : *page.mutable_entries()) {
+      if (entry.type() == v1::REGULAR && !wanted.contains(entry.inode())) continue;
+      if (kept.entries_size() == kMaxPlanItems) return v1::ReadDirectoryResponse();
+      APPENDFS_ASSIGN_OR_RETURN(*entry.mutable_entry(), GetEntry(tables_, InodeId(entry.inode())));
+      *kept.add_entries() = std::move(entry);
+    }
+  }
+  return kept;
+}
+
+// Returns the items that it has read.
+int PlanDirectory(const KeyValueReader& tables, const v1::PlanSearchRequest& request, int index,
+                  PlannedDirectory& plan) {
+  if (plan.is_pruned()) return 1 + plan.listing().entries_size();
+  DirectoryPlanner planner(tables, request, InodeId(request.directories(index)),
+                           index < request.subsets_size() ? &request.subsets(index) : nullptr);
+  absl::StatusOr<PlannedDirectory> whole = planner.Run();
+  plan.set_is_large(HasReason(whole.status(), v1::TOO_LARGE));
+  if (whole.ok()) plan.Swap(&*whole);
+  if (whole.ok() && whole->has_summary()) plan.mutable_summary()->Swap(whole->mutable_summary());
+  return planner.items();
 }
 
 }  // namespace
 
 v1::PlanSearchResponse PlanSearch(const KeyValueReader& tables,
-                                  const v1::PlanSearchRequest& request) {
+                                  const v1::PlanSearchRequest& request,
+                                  const SiftSources* sources) {
+  std::optional<SiftPlanner> sift;
+  if (sources != nullptr && request.has_summarize())
+    if (const auto index = GetNumber(tables, layout::kAppliedIndexKey); index.ok())
+      sift.emplace(*sources, tables, *index, request);
   v1::PlanSearchResponse response;
   int items = 0;
-  for (const uint64_t inode : request.directories()) {
-    if (items >= kMaxPlanItems) return response;
-    DirectoryPlanner planner(tables, request, InodeId(inode));
-    *response.add_directories() = planner.Run().value_or(PlannedDirectory());
-    items += planner.items();
+  for (int i = 0; i < request.directories_size() && items < kMaxPlanItems; ++i) {
+    PlannedDirectory& plan = *response.add_directories();
+    if (sift)
+      plan.set_is_pending(
+          HasReason(sift->Add(InodeId(request.directories(i)), plan), v1::NOT_READY));
+    if (!plan.is_pending()) items += PlanDirectory(tables, request, i, plan);
+    if (plan.is_pending() || (sift && sift->is_full())) items = kMaxPlanItems;
   }
+  if (sift) sift->AddLists(response);
   v1::ChunkPage page;
   page.set_limit(kMaxPlannedChunks);
   for (const uint64_t inode : request.files()) {

@@ -148,6 +148,7 @@ class GroupMetaLog final : public MetaLog {
       APPENDFS_RETURN_IF_ERROR(tables_->Confirm());
     } else {
       changes.Put(Table::kMeta, layout::kAppliedIndexKey, layout::EncodeNumber(index_));
+      if (options_.before_commit) options_.before_commit(changes, index_);
       APPENDFS_RETURN_IF_ERROR(tables_->Commit(changes));
     }
     if (options_.gate) options_.gate->Committed();

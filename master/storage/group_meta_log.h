@@ -22,6 +22,9 @@ struct MetaLogOptions {
   // Called on the log's thread before an operation that adds to the namespace. An error such as
   // NO_SPACE refuses only that operation. If unset, free space is not checked.
   std::function<absl::Status()> check_space;
+  // Called on the log's thread with the changes of each group and their applied index, before any
+  // snapshot shows them. Optional.
+  std::function<void(const Overlay&, uint64_t index)> before_commit;
   // A group commit ends as soon as its changes reach this size; 0 means no limit. On replicated
   // masters, heartbeats would wait behind large groups.
   size_t group_bytes = 0;

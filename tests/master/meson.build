@@ -1,6 +1,6 @@
 test('master_metadata', executable('master_metadata_test',
     'state/attributes_test.cc', 'state/chunk_records_test.cc', 'state/directory_policy_test.cc',
-    'state/log_index_test.cc',
+    'state/log_index_test.cc', 'state/sift_planner_test.cc',
     'state/model_test.cc', 'state/mutations_test.cc', 'state/nodes_test.cc', 'state/rename_test.cc',
     'state/retention_test.cc', 'state/tables_test.cc', 'state/tree_walk_test.cc',
     'state/trash_test.cc', 'state/quotas_test.cc', 'state/xattrs_test.cc',

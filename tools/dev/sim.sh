@@ -5,6 +5,11 @@
 PLANTED_IN_DRIVERS=(
   'kAnswerUnagreed tests/master/raft/consensus_test Masters.Majority_Gone_*'
   'kKeepStaleTimes tests/chunkserver/engine/chunkserver_engine_test AgreedBytes/StaleCopyTest.*'
+  'kStaleSummary tests/master/master_metadata_test SiftPlannerTest.RandomChanges_*'
+  'kKeepWordsOfOldEpoch tests/chunkserver/store/chunk_store_test ChunkSifterTest.RandomHistories_*'
+  'kTrustDamagedSegment tests/chunkserver/store/chunk_store_test ChunkSifterTest.RandomHistories_*'
+  'kTrustSegmentOfOtherBytes tests/chunkserver/store/chunk_store_test ChunkSifterTest.RandomHistories_*'
+  'kExcludeCutLine tests/chunkserver/store/chunk_store_test ChunkSifterTest.RandomHistories_*'
   'kDropQueuedRecovery tests/master/chunks/master_chunk_manager_test ManagerQueueTest.AllRestarted_*'
   'kFailInDoubt tests/master/master_metadata_test GroupMetaLogTest.Deposed_ForgetsWhatIsInDoubt*'
   'kRefuseInDoubt tests/master/master_metadata_test GroupMetaLogTest.Deposed_ForgetsWhatIsInDoubt*'

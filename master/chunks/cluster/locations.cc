@@ -4,6 +4,8 @@
 #include <tuple>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
+
 namespace appendfs {
 
 bool IsReadFromBucket(const ChunkTable& chunks, const ServerTable& servers,
@@ -40,6 +42,20 @@ const ServerState* ChooseBucketReader(const ChunkTable& chunks, const ServerTabl
   for (const ServerState& server : servers.all())
     if (server.alive && (!best || rank(server) > rank(*best))) best = &server;
   return best;
+}
+
+ServerId ChooseSearchedReplica(const ChunkTable& chunks, const ServerTable& servers,
+                               ChunkHandle handle) {
+  const SealedChunk* const at_rest = chunks.FindSealed(handle);
+  if (at_rest == nullptr || at_rest->cold()) return {};
+  absl::InlinedVector<ServerId, 4> usable;
+  for (const SealedChunk::Replica& replica : at_rest->replicas())
+    if (const ServerState& server = servers.AtSlot(replica.server);
+        server.alive &&
+        (replica.health == ReplicaHealth::kGood || replica.health == ReplicaHealth::kHolder))
+      usable.push_back(server.id);
+  std::ranges::sort(usable);
+  return usable.empty() ? ServerId() : usable[handle.value() % usable.size()];
 }
 
 void FillLocations(const ChunkTable& chunks, const ServerTable& servers, v1::Chunk& chunk) {

@@ -11,6 +11,10 @@ namespace appendfs {
 // from the bucket gets only one server, because clients would send hedged reads to all others.
 void FillLocations(const ChunkTable& chunks, const ServerTable& servers, v1::Chunk& chunk);
 
+// Returns the live replica of a sealed or parked chunk that a client's scan prefers too, or none.
+ServerId ChooseSearchedReplica(const ChunkTable& chunks, const ServerTable& servers,
+                               ChunkHandle handle);
+
 // Returns true if clients must read the chunk from the bucket: it is cold, or it is archived and no
 // live server has its bytes.
 bool IsReadFromBucket(const ChunkTable& chunks, const ServerTable& servers, const v1::Chunk& chunk);

@@ -143,6 +143,16 @@ void ChunkManagerImpl::FillLocations(v1::Chunk& chunk) const {
   appendfs::FillLocations(cluster_.chunks, cluster_.servers, chunk);
 }
 
+ServerId ChunkManagerImpl::ChooseSearchedReplica(ChunkHandle handle) const {
+  absl::MutexLock lock(&cluster_.mutex);
+  return appendfs::ChooseSearchedReplica(cluster_.chunks, cluster_.servers, handle);
+}
+
+std::string ChunkManagerImpl::AddressOf(ServerId server) const {
+  absl::MutexLock lock(&cluster_.mutex);
+  return cluster_.servers.AddressOf(server).address();
+}
+
 void ChunkManagerImpl::ExpediteRecovery(ChunkHandle handle) {
   if (!recovery_driver_.MayExpedite()) return;
   absl::MutexLock lock(&cluster_.mutex);

@@ -50,6 +50,8 @@ class ChunkManagerImpl final : public ChunkManager {
 
   absl::Status CheckMetadataIsCurrent() const override { return rollback_.CheckClientsMayCall(); }
   void FillLocations(v1::Chunk& chunk) const override;
+  ServerId ChooseSearchedReplica(ChunkHandle handle) const override;
+  std::string AddressOf(ServerId server) const override;
   void ExpediteRecovery(ChunkHandle handle) override;
   void PrepareFirstChunk(InodeId inode, ClientId writer) override;
   std::optional<v1::AllocateChunkOp> TakeFirstChunk(InodeId inode, InodeId parent) override;

@@ -135,6 +135,18 @@ TEST_F(CallGateTest, EachCallAboutAnOutsideInode_FindsNothing) {
     }
 }
 
+TEST_F(CallGateTest, SummaryForAGuestWithReadAs_IsForThatUser) {
+  v1::Export terms = ExportWith(v1::RIGHTS_READ);
+  terms.mutable_read_as()->set_uid(65534);
+  terms.mutable_read_as()->set_gid(4);
+  const Caller guest = Invite(terms);
+  Begin();
+  v1::MasterCall call;
+  call.mutable_plan_search()->set_client_id(OpenSession(guest.identity).value());
+  call.mutable_plan_search()->mutable_summarize()->add_groups(0);
+  EXPECT_EQ(Limited(guest, call).plan_search().summarize().ShortDebugString(), "uid: 65534 gid: 4");
+}
+
 TEST_F(CallGateTest, PlanOfOutsideInodes_AsksForNothing) {
   const uint64_t inside = Make(web_, "f").inode(), outside = Make(kRootInode, "f").inode();
   const Caller guest = Invite(ExportWith(v1::RIGHTS_READ));

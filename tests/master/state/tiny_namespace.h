@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -37,6 +38,8 @@ class TinyNamespace {
   // Returns the most bytes that any single operation has changed.
   size_t largest() const { return largest_; }
 
+  std::function<void(Overlay&)> before_commit;  // optional; gets the changes of each operation
+
   v1::MetaResult Run(v1::MetaOp op) {
     op.set_now_ns(++now_);
     Overlay changes(tables_.get());
@@ -45,6 +48,7 @@ class TinyNamespace {
     if (!result.ok()) return {};
     EXPECT_TRUE(!result->has_error() || changes.empty()) << "a refusal changed something";
     largest_ = std::max(largest_, changes.bytes());
+    if (before_commit) before_commit(changes);
     EXPECT_TRUE(tables_->Commit(changes).ok());
     return *std::move(result);
   }
