@@ -210,15 +210,16 @@ absl::Status GrepStream::Search() {
   const auto fail = [this](const absl::Status& why) { AddWarning(why, /*is_failure=*/true); };
   const auto warn = [this](const absl::Status& why) { AddWarning(why, /*is_failure=*/false); };
   APPENDFS_RETURN_IF_ERROR(CheckExists(client_, path));
-  const SelectOptions select{.files = request_.files,
-                             .times = {request_.search.since_ns, request_.search.until_ns},
-                             .whole_logs = true,
-                             .decodes = true,
-                             .fail = fail,
-                             .warn = warn};
+  SelectOptions select{.files = request_.files,
+                       .times = {request_.search.since_ns, request_.search.until_ns},
+                       .whole_logs = true,
+                       .decodes = true,
+                       .fail = fail,
+                       .warn = warn};
   if (!is_live) {
     APPENDFS_ASSIGN_OR_RETURN(const bool has_page, ShowNewest(*search, select));
     search = search->WithSince(request_.search.since_ns, /*counts_seconds=*/has_page);
+    select.search = search.get();
     APPENDFS_ASSIGN_OR_RETURN(Selection selection, SelectLogs(client_, {path}, select));
     SearchLogs(std::move(selection), *search);
     return cancellation_.status();
@@ -245,10 +246,12 @@ absl::StatusOr<bool> GrepStream::ShowNewest(const FileSearch& search, SelectOpti
       AddToPage(path, *match, search.matcher());
   };
   const auto search_from = [&](uint64_t since_ns) -> absl::StatusOr<uint64_t> {
+    const std::unique_ptr<FileSearch> newest = search.WithSince(since_ns);
     select.times.since_ns = since_ns;
+    select.search = newest.get();
     APPENDFS_ASSIGN_OR_RETURN(Selection selection,
                               SelectLogs(client_, {request_.form.path}, select));
-    Collect(std::move(selection.logs), *search.WithSince(since_ns), /*is_final=*/false, keep);
+    Collect(std::move(selection.logs), *newest, /*is_final=*/false, keep);
     APPENDFS_RETURN_IF_ERROR(cancellation_.status());
     absl::MutexLock lock(&mutex_);
     const auto in_range = page_.lower_bound({since_ns / kNanosOfMillisecond, 0, 0});
@@ -265,7 +268,7 @@ void GrepStream::SearchLogs(Selection selection, FileSearch& search) {
   {
     absl::MutexLock lock(&mutex_);
     ShowGaps(selection.gaps);
-    files_ = 0;
+    files_ = searched_files_ = selection.omitted_files;
     for (const SelectedLog& log : selection.logs) *files_ += log.files.size();
   }
   Collect(std::move(selection.logs), search, /*is_final=*/true,

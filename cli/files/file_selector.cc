@@ -192,7 +192,8 @@ void FileSelector::AddDirectory(const std::string& path, const FileStatus& direc
                         .status = entry.status,
                         .mtime_known = entry.end_unknown.ok(),
                         .directory = directory.inode,
-                        .entry_path = below});
+                        .entry_path = below,
+                        .is_in_tree = selection_.rules.empty()});
   }
   ancestors_.pop_back();
 }
@@ -278,9 +279,22 @@ void AddFormerGaps(NameCache& names, const std::vector<std::string>& paths,
     if (!selected.contains(one.gap.log)) selection.gaps.logs.push_back(one);
 }
 
+void ApplyFilter(const DirectoryPlan& plan, Selection& selection) {
+  const auto is_excluded = [&](const SelectedFile& file) {
+    return plan.IsExcluded(file.status.inode);
+  };
+  for (SelectedLog& log : selection.logs)
+    log.has_no_match = std::ranges::all_of(log.files, is_excluded);
+  // A log that has moved is no gap at its former place if it is selected at its new one.
+  std::erase_if(selection.gaps.logs,
+                [&](const PathGap& one) { return plan.HasPrunedLog(one.gap.log); });
+  selection.omitted_files = plan.pruned_files();
+}
+
 void AddUndeliveredHosts(Client& cluster, const std::vector<std::string>& paths,
                          const SelectOptions& options, Selection& selection) {
   if (!options.ReadsLogs() && !options.decodes) return;  // as cat(1), which is no search
+  if (options.wants_only_gaps) return;
   absl::StatusOr<std::vector<FollowTarget>> targets =
       ToFollowTargets(paths, options.files.recursive);
   if (!targets.ok()) return;  // the selection has reported the malformed path
@@ -299,6 +313,8 @@ void AddRecentGaps(Client& cluster, const std::vector<std::string>& paths, Selec
   if (!options.whole_logs || options.times.is_set()) return;
   options.times.since_ns = SystemClock().WallNanos() - kLongestNewestWindowNs;
   options.fail = options.warn = [](const absl::Status&) {};  // the selection has reported those
+  options.search = nullptr;
+  options.wants_only_gaps = true;
   const absl::StatusOr<Selection> recent = SelectLogs(cluster, paths, options);
   if (!recent.ok()) return;
   std::set<std::pair<InodeId, uint64_t>> known;
@@ -323,10 +339,9 @@ bool GrepSelection::ExcludesRotated(const std::string& path, const std::string& 
   return false;
 }
 
-absl::StatusOr<std::unique_ptr<Client>> PlanDirectories(Client& client,
-                                                        const std::vector<std::string>& paths,
-                                                        const SelectOptions& options,
-                                                        bool lists_all) {
+absl::StatusOr<std::unique_ptr<DirectoryPlan>> PlanDirectories(
+    Client& client, const std::vector<std::string>& paths, const SelectOptions& options,
+    bool lists_all) {
   auto* const logs = dynamic_cast<LogQueries*>(&client);
   auto* const cluster = dynamic_cast<SearchQueries*>(&client);
   const auto targets = ToFollowTargets(paths, options.files.recursive);
@@ -338,9 +353,16 @@ absl::StatusOr<std::unique_ptr<Client>> PlanDirectories(Client& client,
         return !IsExcludedDirectory(options.files, name, /*is_argument=*/false);
       }};
   if (options.ReadsLogs()) wanted.logs = options.times;
+  // With rules, a hint may depend on a file without a match.
+  const bool prunes =
+      options.files.recursive && options.files.rules.empty() && !options.needs_all_names;
+  if (!lists_all && options.wants_only_gaps && prunes)
+    wanted.filter = {.user = ThisUser(), .prunes = true};
+  else if (!lists_all && options.search != nullptr)
+    wanted.filter = options.search->MakeFileFilter(ThisUser(), prunes);
   auto plan = std::make_unique<DirectoryPlan>(client, *logs, *cluster, std::move(wanted));
   APPENDFS_RETURN_IF_ERROR(WithPath(paths.front(), plan->Fetch(*targets)));
-  return std::unique_ptr<Client>(std::move(plan));
+  return plan;
 }
 
 absl::StatusOr<Selection> SelectLogs(Client& cluster, const std::vector<std::string>& paths,
@@ -362,6 +384,7 @@ absl::StatusOr<Selection> SelectLogs(Client& cluster, const std::vector<std::str
   if (options.times.is_set() && !selector.has_directory() && options.warn)
     if (const std::string hint = HintAtRenamedFiles(names, selection, options); !hint.empty())
       options.warn(MakeError(v1::INVALID, hint));
+  if (plan) ApplyFilter(*plan, selection);
   AddRecentGaps(cluster, paths, options, selection);
   AddUndeliveredHosts(cluster, paths, options, selection);
   selection.has_several =

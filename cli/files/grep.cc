@@ -102,30 +102,45 @@ absl::StatusOr<LogIds> SearchInOrder(Client& client, Selection& selection, FileS
                                      Sink sink) {
   PlanFiles(client, search, {.with_times = options.timestamps}, selection.logs);
   Interruption cancellation;
-  OrderedJobs<GrepOutput> jobs(selection.logs.size(), kConcurrentFiles,
-                               [&](size_t number, auto give) {
-                                 const InterruptionScope scope(&cancellation);
-                                 GrepJob(search, options, selection.has_several, number, give)
-                                     .Run(client, selection.logs[number]);
-                               });
+  // The logs without a match are not worth a turn of another thread.
+  std::vector<size_t> searched;
+  for (size_t i = 0; i < selection.logs.size(); ++i)
+    if (!selection.logs[i].has_no_match) searched.push_back(i);
+  OrderedJobs<GrepOutput> jobs(searched.size(), kConcurrentFiles, [&](size_t job, auto give) {
+    const InterruptionScope scope(&cancellation);
+    GrepJob(search, options, selection.has_several, searched[job], give)
+        .Run(client, selection.logs[searched[job]]);
+  });
   // Cancel the running searches before the destructor of `jobs` waits for them.
   const absl::Cleanup stop = [&] {
     cancellation.Fire(MakeError(v1::INTERRUPTED, "search cancelled"));
   };
   LogIds found;
   std::optional<size_t> printed_log;
+  const LinePrinter summaries(options, selection.has_several, search.matcher(), nullptr);
+  size_t next_log = 0;
+  const auto summarize_excluded = [&](size_t end) {
+    std::string text;
+    for (; next_log < end; ++next_log)
+      if (const SelectedLog& log = selection.logs[next_log]; log.has_no_match)
+        text += summaries.Summary(log.path, 0);
+    return text;
+  };
   while (std::optional<GrepOutput> output = jobs.Next()) {
     if (output->has_lines) {
       if (printed_log && *printed_log != output->log)
         output->text.insert(0, LinePrinter::Separator(options));
       printed_log = output->log;
     }
+    output->text.insert(0, summarize_excluded(output->log));
     if (!output->text.empty()) APPENDFS_RETURN_IF_ERROR(sink(output->text));
     if (!output->error.ok()) merge.fail(output->error);
     if (output->warning) merge.warn(output->warning->first, output->warning->second);
     if (output->found) found.insert(LogOf(selection.logs[output->log].files.back().status));
     if (output->found && options.print == GrepOptions::Print::kNothing) break;
   }
+  if (const std::string rest = summarize_excluded(selection.logs.size()); !rest.empty())
+    APPENDFS_RETURN_IF_ERROR(sink(rest));
   return found;
 }
 
@@ -155,6 +170,7 @@ absl::StatusOr<NewestLines> FindNewestLines(Client& client, const std::vector<st
   NewestLines newest;
   select.times.since_ns = search.options().since_ns;
   select.whole_logs = true;
+  select.search = &search;
   select.fail = [&newest](const absl::Status& status) { newest.failures.push_back(status); };
   select.warn = [&newest](const absl::Status& status) { newest.warnings.push_back(status); };
   const MergeOptions merge{
@@ -214,7 +230,8 @@ absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::stri
   };
   APPENDFS_ASSIGN_OR_RETURN(
       const std::unique_ptr<MatchFollower> follower,
-      MatchFollower::Create(client, search, paths, {options.files, needs_times, warn, merge.fail, nullptr, merge.warn}));
+      MatchFollower::Create(client, search, paths,
+                            {options.files, needs_times, warn, merge.fail, nullptr, merge.warn}));
   const bool has_several =
       paths.size() > 1 || options.files.recursive || HasWildcard(paths.front());
   LinePrinter printer(options, has_several, search.matcher(), sink);
@@ -268,7 +285,10 @@ absl::StatusOr<GrepResult> Grep(Client& client, const std::vector<std::string>& 
                              .decodes = true,
                              .has_recursive_flag = true,
                              .fail = merge.fail,
-                             .warn = warn};
+                             .warn = warn,
+                             .search = options.follow ? nullptr : search.get(),
+                             .needs_all_names = options.print == GrepOptions::Print::kCounts ||
+                                                options.print == GrepOptions::Print::kFilesWithout};
   if (options.follow) {
     APPENDFS_ASSIGN_OR_RETURN(result.found, SearchAndFollow(client, paths, *search, options, select,
                                                             merge, gaps, denied, sink, stop));

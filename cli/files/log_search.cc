@@ -246,6 +246,7 @@ absl::Status LogSearch::OnLine(const FoundLine& found) {
 
 std::optional<uint64_t> SearchLog(Client& client, FileSearch& search, const SelectedLog& log,
                                   LineDetails details, LogListener& listener) {
+  if (log.has_no_match) return 0;
   return LogSearch(search, log, details, listener).Run(client);
 }
 

@@ -109,7 +109,7 @@ MergeInputs Merger::Open(const std::vector<SelectedLog>& logs) {
     return IsOlderThan(file, search_.options().since_ns);
   };
   for (const SelectedLog& log : logs)
-    if (!std::ranges::all_of(log.files, is_old)) recent.push_back(&log);
+    if (!log.has_no_match && !std::ranges::all_of(log.files, is_old)) recent.push_back(&log);
   const uint64_t buffer_bytes = std::clamp<uint64_t>(
       kMergeBufferBytes / std::max<size_t>(recent.size(), 1), 4 << 10, 1 << 20);
   const auto cancellation = std::make_shared<Interruption>();

@@ -42,7 +42,7 @@ std::string HintAtRotatedFiles(Client& client, const std::vector<SelectedLog>& s
   size_t checked = 0;
   for (const SelectedLog& log : selected) {
     const SelectedFile& file = log.files.back();
-    if (file.status.log_offset == 0 || complete.contains(LogOf(file.status)) ||
+    if (file.status.log_offset == 0 || file.is_in_tree || complete.contains(LogOf(file.status)) ||
         (file.status.mode & 0444) == 0)
       continue;
     if (++checked <= kMaxCheckedLogs && !HasRotatedFiles(client, file)) continue;

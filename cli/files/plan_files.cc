@@ -18,6 +18,7 @@ void PlanFiles(Client& client, const FileSearch& search, PlanOptions options,
   // files have a plan of their own, which is rarely used.
   std::multimap<size_t, SelectedFile*> in_range, before_range;
   for (SelectedLog& log : logs) {
+    if (log.has_no_match) continue;
     size_t place = 0;
     SelectedFile* previous = nullptr;
     for (SelectedFile& file : log.files) {

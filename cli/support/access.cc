@@ -16,14 +16,6 @@ namespace {
 
 bool IsRoot() { return geteuid() == 0; }
 
-UserCredentials ThisUser() {
-  const int count = getgroups(0, nullptr);
-  std::vector<gid_t> groups(static_cast<size_t>(std::max(count, 0)));
-  const int got = getgroups(count, groups.data());
-  groups.resize(static_cast<size_t>(std::max(got, 0)));
-  return {geteuid(), getegid(), std::move(groups)};
-}
-
 absl::Status Denied(std::string_view path) {
   return MakeError(v1::ACCESS_DENIED, StrCat(PrintableName(path), ": permission denied"));
 }
@@ -42,6 +34,14 @@ bool HasLoopback(const std::string& masters) {
 }
 
 }  // namespace
+
+UserCredentials ThisUser() {
+  const int count = getgroups(0, nullptr);
+  std::vector<gid_t> groups(static_cast<size_t>(std::max(count, 0)));
+  const int got = getgroups(count, groups.data());
+  groups.resize(static_cast<size_t>(std::max(got, 0)));
+  return {geteuid(), getegid(), std::move(groups)};
+}
 
 absl::Status MayOpen(const FileStatus& status, Access wanted, std::string_view path) {
   if (MayAccess(ThisUser(), status, static_cast<uint32_t>(wanted))) return absl::OkStatus();

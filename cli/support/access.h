@@ -7,6 +7,7 @@
 #include "cli/support/context.h"
 #include "cli/support/paths.h"
 #include "client/appendfs.h"
+#include "common/permissions.h"
 
 namespace appendfs::cli {
 
@@ -15,6 +16,8 @@ namespace appendfs::cli {
 // separate the users of one machine, but do not stop a program that calls the master directly. Root
 // passes without any request. Errors: ACCESS_DENIED, or NOT_PERMITTED for an entry in a sticky
 // directory.
+
+UserCredentials ThisUser();
 
 enum class Access : uint32_t { kSearch = 1, kWrite = 2, kRead = 4 };
 absl::Status MayOpen(const FileStatus& status, Access wanted, std::string_view path);

@@ -29,6 +29,7 @@ struct SelectedFile {
   std::string entry_path;      // of its entry in `directory`; differs from `path` for a symlink
   std::shared_ptr<File> open;  // null unless it was opened when it was selected
   std::shared_ptr<FilePlanner> planner = {};  // if set, it may have searched the file
+  bool is_in_tree = false;                    // it was selected with all files of its directory
 
   // Returns true if nothing was appended from the second of `time_ns` on. The mtime alone does not
   // show that, because a copy or touch(1) sets it back.
@@ -60,6 +61,7 @@ struct SelectedLog {
   bool is_rotated = false;          // `path` stands for a log that has had several files
   SelectedFile current = {};        // the one that was selected by `path`
   std::vector<LogGap> gaps = {};    // in the time range
+  bool has_no_match = false;        // the filter of a search has excluded all of its files
 };
 
 struct HistoryOptions {

@@ -1,6 +1,7 @@
 #include "client/rpc/chunk_client.h"
 
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <utility>
 
@@ -62,9 +63,13 @@ class LinkChunkClient final : public ChunkClient {
             ScanDone done) override {
     v1::DataCall call;
     *call.mutable_scan() = request;
-    To(address).long_link->Call(
+    Peer& peer = To(address);
+    ++peer.scans;
+    peer.long_link->Call(
         std::move(call), deadline,
-        [done = std::move(done)](absl::StatusOr<CallLink::Answer> answer) mutable {
+        [&peer, done = std::move(done)](absl::StatusOr<CallLink::Answer> answer) mutable {
+          peer.scanned_at = answer.ok() ? peer.long_link->last_bytes() : Duration::min();
+          --peer.scans;
           if (!answer.ok()) return std::move(done)(answer.status());
           std::move(done)(
               ScanReply{std::move(*answer->header.mutable_scan()), std::move(answer->payload)});
@@ -106,7 +111,12 @@ class LinkChunkClient final : public ChunkClient {
   }
   void RequestLengths(const std::string& address, std::vector<LengthRequest> requests) override {
     Peer& peer = To(address);
-    peer.lengths.FetchIfNotCached(WatchForSilence(peer, std::move(requests)));
+    // A search has just used the long link, and a second one would cost a TLS handshake, or 5 ms of
+    // CPU and three round trips. A client that reads keeps lengths out of the way of its data.
+    const bool shares_link =
+        !watch_ && peer.is_between_scans() && peer.link->last_received() == Duration::zero();
+    (shares_link ? peer.lengths_beside_scans : peer.lengths)
+        .FetchIfNotCached(WatchForSilence(peer, std::move(requests)));
   }
   TailLengthCache::Found FindLength(const std::string& address, const Tail& tail) const override {
     const Peer* peer = Known(address);
@@ -125,12 +135,22 @@ class LinkChunkClient final : public ChunkClient {
   struct Peer {
     Peer(std::shared_ptr<CallLink> to, std::shared_ptr<CallLink> long_to, const Clock& clock,
          bool watch)
-        : link(std::move(to)), long_link(std::move(long_to)), lengths(link, clock, watch) {}
+        : link(std::move(to)),
+          long_link(std::move(long_to)),
+          lengths(link, clock, watch),
+          lengths_beside_scans(long_link, clock, /*watch=*/false) {}
+    // Returns true if the last thing that the long link has brought was the end of all scans.
+    bool is_between_scans() const {
+      return scans == 0 && scanned_at.load() == long_link->last_bytes();
+    }
+
     const std::shared_ptr<CallLink> link;
     // The connection for large responses. Small responses do not queue behind them, and they can be
     // cancelled by closing the connection.
     const std::shared_ptr<CallLink> long_link;
-    LengthRequestBatcher lengths;
+    LengthRequestBatcher lengths, lengths_beside_scans;
+    std::atomic<int> scans = 0;  // in flight
+    std::atomic<Duration> scanned_at = Duration::min();
   };
 
   void NoteIfSilent(const Peer& peer, const absl::Status& status) const {

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <climits>
+#include <iterator>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "client/follow/log_files.h"
+#include "client/follow/name_cache.h"
 #include "client/meta/file_status.h"
 #include "client/meta/path.h"
 #include "client/search/entry_completion.h"
@@ -15,6 +18,8 @@ namespace appendfs {
 namespace {
 
 constexpr int kDirectoriesPerPlan = 2048;
+// The largest directory with a summary needs 32 requests until the master has read it.
+constexpr int kMaxPendingPlans = 64;
 constexpr std::string_view kAllLevels = "**";
 
 FileStatus StatusOfAttributes(const v1::Attributes& attributes) {
@@ -33,6 +38,7 @@ DirectoryPage PageAfter(const DirectoryPage& all, std::string_view after) {
 absl::Status DirectoryPlan::Fetch(const std::vector<FollowTarget>& targets) {
   using Kind = FollowTarget::Kind;
   bool needs_rotated = false;
+  may_prune_ = options_.filter && options_.filter->prunes;
   std::vector<Visit> visits;
   for (const auto& [path, kind] : targets) {
     Visit visit{root()};
@@ -58,7 +64,7 @@ absl::Status DirectoryPlan::Fetch(const std::vector<FollowTarget>& targets) {
     for (const Visit& visit : std::exchange(visits, {}))
       if (seen.insert(visit).second) AddVisitsBelow(visit, visits);
   }
-  return absl::OkStatus();
+  return FetchRemaining();
 }
 
 absl::Status DirectoryPlan::BeginVisit(Visit visit, std::vector<Visit>& visits) {
@@ -66,6 +72,8 @@ absl::Status DirectoryPlan::BeginVisit(Visit visit, std::vector<Visit>& visits) 
     const absl::StatusOr<FileStatus> found = Lookup(inode, steps.front());
     if (IsTransient(found.status()) || HasReason(found.status(), v1::INTERRUPTED))
       return found.status();
+    // A path that the plan cannot follow may end in a pattern for the files of a tree.
+    may_prune_ &= found.ok() ? found->type != v1::SYMLINK : steps.front() != "..";
     // The caller meets any other problem again, and reports it with its path.
     if (!found.ok() || found->type != v1::DIRECTORY) return absl::OkStatus();
     ancestor_names_[{inode, steps.front()}] = *found;
@@ -76,7 +84,7 @@ absl::Status DirectoryPlan::BeginVisit(Visit visit, std::vector<Visit>& visits) 
   return absl::OkStatus();
 }
 
-void DirectoryPlan::AddVisitsBelow(const Visit& visit, std::vector<Visit>& visits) const {
+void DirectoryPlan::AddVisitsBelow(const Visit& visit, std::vector<Visit>& visits) {
   const Directory* const directory = Find(visit.directory);
   if (directory == nullptr) return;
   const bool is_deep = visit.steps.front() == kAllLevels;
@@ -84,31 +92,146 @@ void DirectoryPlan::AddVisitsBelow(const Visit& visit, std::vector<Visit>& visit
   if (rest.steps.empty() && !is_deep) return;
   if (is_deep && !rest.steps.empty()) AddVisitsBelow(rest, visits);
   const NameScope scope{.name = visit.steps.front(), .is_glob = HasWildcard(visit.steps.front())};
-  for (const DirectoryEntry& entry : directory->listing.entries)
+  may_prune_ &= visit.steps.front() != "..";
+  for (const DirectoryEntry& entry : directory->listing.entries) {
+    may_prune_ &= is_deep || entry.type != v1::SYMLINK || !scope.Selects(entry.name);
     if (entry.type == v1::DIRECTORY &&
         (is_deep ? !options_.enters || options_.enters(entry.name) : scope.Selects(entry.name)))
       visits.push_back({entry.inode, is_deep ? visit.steps : rest.steps});
+  }
 }
 
 absl::Status DirectoryPlan::FetchAll(const std::vector<Visit>& visits) {
-  std::set<InodeId> missing;
-  for (const Visit& visit : visits)
-    if (!directories_.contains(visit.directory)) missing.insert(visit.directory);
-  while (!missing.empty()) {
-    v1::PlanSearchRequest request = request_;
-    for (const InodeId inode : missing) {
+  // A search reads the files of the directories that its paths end in. It needs all names of those
+  // in which it matches a pattern.
+  Subsets passed, matched, trees;
+  for (const Visit& visit : visits) {
+    const bool is_last = options_.filter && visit.steps.size() == 1;
+    const bool is_tree = is_last && may_prune_ && visit.steps.front() == kAllLevels;
+    const Directory* const known = Find(visit.directory);
+    if (known == nullptr || (known->plan.is_pruned() && !is_tree))
+      (is_tree ? trees : is_last ? matched : passed)[visit.directory];
+  }
+  std::erase_if(trees, [&](const auto& tree) {
+    return passed.contains(tree.first) ? matched.insert(tree), true : matched.contains(tree.first);
+  });
+  std::erase_if(passed, [&](const auto& one) { return matched.contains(one.first); });
+  APPENDFS_RETURN_IF_ERROR(FetchPages(std::move(passed), request_));
+  if (!options_.filter) return absl::OkStatus();
+  v1::PlanSearchRequest request = request_;
+  v1::PlanSearchRequest::Summarize& summarize = *request.mutable_summarize();
+  const UserCredentials& user = options_.filter->user;
+  summarize.set_uid(user.uid);
+  summarize.set_gid(user.gid);
+  summarize.mutable_groups()->Add(user.groups.begin(), user.groups.end());
+  summarize.set_has_times(options_.logs && options_.logs->is_set());
+  summarize.set_has_end(options_.logs && options_.logs->until_ns != 0);
+  APPENDFS_RETURN_IF_ERROR(FetchPages(std::move(matched), request));
+  summarize.set_prunes(true);
+  return FetchPages(std::move(trees), request);
+}
+
+absl::Status DirectoryPlan::FetchPages(Subsets wanted, const v1::PlanSearchRequest& options) {
+  for (int pending = 0; !wanted.empty();) {
+    v1::PlanSearchRequest request = options;
+    if (pending == kMaxPendingPlans) request.clear_summarize();
+    const bool has_subsets = wanted.begin()->second.ctime_ns() != 0;
+    for (const auto& [inode, subset] : wanted) {
       request.add_directories(inode.value());
+      if (has_subsets) *request.add_subsets() = subset;
       if (request.directories_size() == kDirectoriesPerPlan) break;
     }
     APPENDFS_ASSIGN_OR_RETURN(auto response, cluster_.PlanSearch(std::move(request)));
-    for (int i = 0; i < response.directories_size() && !missing.empty(); ++i)
-      missing.erase(missing.begin());
-    Add(std::move(response));
+    std::vector<InodeId> large;
+    for (v1::PlanSearchResponse::Directory& plan : *response.mutable_directories()) {
+      if (wanted.empty() || (plan.is_pending() && pending++ < kMaxPendingPlans)) break;
+      pending = 0;
+      const InodeId inode = wanted.extract(wanted.begin()).key();
+      directories_.erase(inode);
+      if (plan.is_large()) large.push_back(inode);
+      if (!plan.has_summary() || !options_.filter) continue;
+      for (const uint64_t file : plan.summary().unsifted()) remaining_.emplace(file);
+      summaries_[inode] = std::move(*plan.mutable_summary());
+    }
+    if (auto& lists = *response.mutable_sift_lists(); options_.filter)
+      APPENDFS_RETURN_IF_ERROR(SiftFiles(
+          cluster_, *options_.filter,
+          {std::move_iterator(lists.begin()), std::move_iterator(lists.end())}, remaining_));
+    Add(response);
+    for (const InodeId inode : large) APPENDFS_RETURN_IF_ERROR(AddLarge(inode));
   }
   return absl::OkStatus();
 }
 
-void DirectoryPlan::Add(v1::PlanSearchResponse response) {
+// Its logs and lost names take requests of their own, each for a thousand.
+absl::Status DirectoryPlan::AddLarge(InodeId inode) {
+  const absl::StatusOr<FileStatus> status = client().Stat(inode);
+  const bool skips_rotated = request_.skips_rotated() && !options_.skips_old_files;
+  NameCache names(client(), {.with_status = true});
+  const auto entries = status.ok() ? names.List(inode, skips_rotated) : status.status();
+  const auto first = entries.ok() ? client().ReadDirectory(inode, "", 1, false) : entries.status();
+  if (IsTransient(first.status()) || HasReason(first.status(), v1::INTERRUPTED))
+    return first.status();
+  if (first.ok())
+    directories_[inode] = {.status = *status,
+                           .listing = {**entries, /*end=*/true, first->parent},
+                           .has_rotated = !skips_rotated};
+  return absl::OkStatus();
+}
+
+absl::Status DirectoryPlan::FetchRemaining() {
+  Subsets subsets, pruned;
+  for (const auto& [inode, summary] : summaries_) {
+    const Directory* const directory = Find(inode);
+    if (directory == nullptr || !directory->plan.is_pruned()) continue;
+    pruned[inode];
+    v1::PlanSearchRequest::Subset subset;
+    std::span<const uint64_t> files(summary.files().data(), summary.files().size());
+    for (int i = 0; i < std::min(summary.entries_size(), summary.file_counts_size()); ++i) {
+      const auto own = files.first(std::min<size_t>(summary.file_counts(i), files.size()));
+      files = files.subspan(own.size());
+      if (std::ranges::any_of(own,
+                              [&](uint64_t file) { return remaining_.contains(InodeId(file)); })) {
+        subset.add_entries(summary.entries(i));
+        continue;
+      }
+      pruned_files_ += own.size();
+      if (options_.logs && i < summary.log_ids_size()) pruned_logs_.emplace(summary.log_ids(i));
+    }
+    if (subset.entries().empty()) continue;
+    subset.set_ctime_ns(directory->status.ctime_ns);
+    for (const DirectoryEntry& entry : directory->listing.entries)
+      subset.add_entries(entry.inode.value());
+    subsets[inode] = std::move(subset);
+  }
+  if (may_prune_) APPENDFS_RETURN_IF_ERROR(FetchPages(subsets, request_));
+  // An entry that has left its directory meanwhile may be in one that was pruned before.
+  const auto is_whole = [this](const auto& one) { return StillHas(one.first, one.second); };
+  if (!may_prune_ || !std::ranges::all_of(subsets, is_whole)) {
+    pruned_logs_.clear();
+    pruned_files_ = 0;
+    APPENDFS_RETURN_IF_ERROR(FetchPages(std::move(pruned), request_));
+  }
+  for (const auto& [inode, summary] : std::exchange(summaries_, {}))
+    if (const Directory* const directory = Find(inode); directory && !directory->plan.is_pruned())
+      for (const uint64_t file : summary.files())
+        if (!remaining_.contains(InodeId(file))) excluded_.emplace(file);
+  return absl::OkStatus();
+}
+
+bool DirectoryPlan::StillHas(InodeId inode, const v1::PlanSearchRequest::Subset& subset) const {
+  const Directory* const directory = Find(inode);
+  if (directory == nullptr) return false;
+  if (directory->status.ctime_ns == subset.ctime_ns()) return true;
+  absl::flat_hash_set<uint64_t> present;
+  for (const DirectoryEntry& entry : directory->listing.entries)
+    present.insert(entry.inode.value());
+  for (const v1::ListLogsResponse::Log& log : directory->plan.logs().logs())
+    for (const v1::DirectoryEntry& file : log.files()) present.insert(file.inode());
+  return std::ranges::all_of(subset.entries(), [&](uint64_t one) { return present.contains(one); });
+}
+
+void DirectoryPlan::Add(v1::PlanSearchResponse& response) {
   std::vector<v1::Entry> entries;
   for (v1::PlanSearchResponse::Directory& plan : *response.mutable_directories())
     for (v1::DirectoryEntry& entry : *plan.mutable_listing()->mutable_entries())
@@ -127,6 +250,7 @@ void DirectoryPlan::Add(v1::PlanSearchResponse response) {
         plan.earlier().logs_size() != plan.log_ids_size())
       continue;
     plan.clear_listing();
+    directory.has_rotated = !request_.skips_rotated();
     for (int i = 0; i < plan.log_ids_size(); ++i)
       directory.logs[InodeId(plan.log_ids(i))].index = i;
     for (const DirectoryEntry& entry : directory.listing.entries) {
@@ -176,7 +300,7 @@ absl::StatusOr<FileStatus> DirectoryPlan::Lookup(InodeId parent, std::string_vie
   const auto entry = std::ranges::lower_bound(entries, name, {}, &DirectoryEntry::name);
   const bool exists = entry != entries.end() && entry->name == name;
   if (exists && entry->status) return *entry->status;
-  if (exists || (request_.skips_rotated() && HasRotationStamp(name)))
+  if (exists || directory->plan.is_pruned() || (!directory->has_rotated && HasRotationStamp(name)))
     return ReadingClient::Lookup(parent, name);
   return MakeError(v1::NO_ENTRY, "no such file or directory");
 }
@@ -184,8 +308,7 @@ absl::StatusOr<FileStatus> DirectoryPlan::Lookup(InodeId parent, std::string_vie
 absl::StatusOr<DirectoryPage> DirectoryPlan::ReadDirectory(InodeId inode, std::string_view after,
                                                            uint32_t limit, bool with_status) {
   const Directory* const directory = Find(inode);
-  if (directory != nullptr && !request_.skips_rotated())
-    return PageAfter(directory->listing, after);
+  if (directory != nullptr && directory->has_rotated) return PageAfter(directory->listing, after);
   // A listing leaves out only the files that the master's index of logs has.
   if (directory == nullptr || !options_.skips_old_files)
     return ReadingClient::ReadDirectory(inode, after, limit, with_status);
@@ -206,7 +329,7 @@ absl::StatusOr<DirectoryPage> DirectoryPlan::ListEntries(v1::ReadDirectoryReques
                                                          bool with_lengths) {
   const Directory* const directory = Find(InodeId(request.inode()));
   // Without lengths, the caller counts on a status for each entry.
-  if (directory == nullptr || (request_.skips_rotated() && !request.skips_rotated()) ||
+  if (directory == nullptr || (!directory->has_rotated && !request.skips_rotated()) ||
       (request.with_entries() && !with_lengths))
     return logs_.ListEntries(std::move(request), with_lengths);
   DirectoryPage page = PageAfter(directory->listing, request.after());

@@ -13,6 +13,7 @@
 #include "client/follow/path_pattern.h"
 #include "client/log_queries.h"
 #include "client/read/time_range.h"
+#include "client/search/file_sifter.h"
 #include "client/search/reading_client.h"
 #include "client/search_queries.h"
 
@@ -32,6 +33,8 @@ class DirectoryPlan final : public ReadingClient, public LogQueries {
     bool skips_old_files = false;
     // Returns false for a directory of a tree that the caller will not enter.
     std::function<bool(const std::string& name)> enters;
+    // If set, the plan finds the files without a match. It may then leave them out of a tree.
+    std::optional<FileFilter> filter = std::nullopt;
   };
   // The three references are the same client.
   DirectoryPlan(Client& client, LogQueries& logs, SearchQueries& cluster, Options options)
@@ -40,6 +43,11 @@ class DirectoryPlan final : public ReadingClient, public LogQueries {
   // Call it once, before any question.
   absl::Status Fetch(const std::vector<FollowTarget>& targets);
   std::vector<InodeId> directories() const;
+  // Returns true if the filter has shown that the search would find nothing in a listed file.
+  bool IsExcluded(InodeId file) const { return excluded_.contains(file); }
+  // What the listings leave out: the ids of those logs, which have no gaps, and their files.
+  bool HasPrunedLog(InodeId log) const { return pruned_logs_.contains(log); }
+  uint64_t pruned_files() const { return pruned_files_; }
   // Takes the current status of an inode, and forgets whatever may be older than that.
   void DropIfChanged(const FileStatus& now);
 
@@ -77,13 +85,22 @@ class DirectoryPlan final : public ReadingClient, public LogQueries {
     DirectoryPage listing;
     v1::PlanSearchResponse::Directory plan = {};  // without the listing
     std::map<InodeId, Log> logs = {};
+    bool has_rotated = false;  // `listing` has the rotated files too
   };
+  using Subsets = std::map<InodeId, v1::PlanSearchRequest::Subset>;
 
   // Looks up the names before the first wildcard, and adds a visit to their directory.
   absl::Status BeginVisit(Visit visit, std::vector<Visit>& visits);
-  void AddVisitsBelow(const Visit& visit, std::vector<Visit>& visits) const;
+  void AddVisitsBelow(const Visit& visit, std::vector<Visit>& visits);
   absl::Status FetchAll(const std::vector<Visit>& visits);
-  void Add(v1::PlanSearchResponse response);
+  // Fetches the directories, or fetches them again. An empty subset stands for all files.
+  absl::Status FetchPages(Subsets wanted, const v1::PlanSearchRequest& options);
+  void Add(v1::PlanSearchResponse& response);
+  absl::Status AddLarge(InodeId inode);
+  // Adds the files that the filter has not excluded to the pruned directories.
+  absl::Status FetchRemaining();
+  // Returns false if a directory has lost one of these entries since it was summarized.
+  bool StillHas(InodeId directory, const v1::PlanSearchRequest::Subset& subset) const;
   const Directory* Find(InodeId inode) const;
   // A caller that finds an inode gone looks for its successor or its lost name, which are newer
   // than the plan.
@@ -103,6 +120,11 @@ class DirectoryPlan final : public ReadingClient, public LogQueries {
   absl::flat_hash_map<InodeId, Directory> directories_;
   absl::flat_hash_map<InodeId, FileStatus> ancestors_;  // the directories above them
   std::map<std::pair<InodeId, std::string>, FileStatus> ancestor_names_;
+  bool may_prune_ = false;
+  absl::flat_hash_map<InodeId, v1::PlanSearchResponse::Summary> summaries_;  // by directory
+  absl::flat_hash_set<InodeId> remaining_, excluded_;                        // files
+  absl::flat_hash_set<InodeId> pruned_logs_;  // only with `Options::logs`
+  uint64_t pruned_files_ = 0;
 };
 
 }  // namespace appendfs

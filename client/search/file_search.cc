@@ -10,6 +10,7 @@
 #include "absl/cleanup/cleanup.h"
 #include "client/search/buffered_file.h"
 #include "client/search/chunk_search.h"
+#include "client/search/context_feeder.h"
 #include "client/search/decompressor.h"
 #include "client/search/excluding_matcher.h"
 #include "client/search/line_joiner.h"
@@ -18,6 +19,7 @@
 #include "client/search/planned_file.h"
 #include "client/search/requiring_matcher.h"
 #include "common/interruption.h"
+#include "common/search/line_pattern.h"
 #include "common/utf8.h"
 
 namespace appendfs {
@@ -34,7 +36,7 @@ uint64_t EndOf(const v1::Chunk& chunk, const v1::Chunk* next, uint64_t size) {
 std::optional<ServerFilter> FilterFor(const LineSearch& search, const LineMatcher& matcher) {
   std::optional<ServerFilter> filter = matcher.server_filter();
   // The inverse of a filter that matches too many lines would hide some.
-  if (search.HasContext() || (filter && search.invert && !filter->is_exact)) return std::nullopt;
+  if (filter && search.invert && !filter->is_exact) return std::nullopt;
   return filter;
 }
 
@@ -117,11 +119,24 @@ std::unique_ptr<FileSearch> FileSearch::WithSince(uint64_t since_ns, bool counts
 
 v1::ScanRequest FileSearch::MakeScanRequest(bool with_times, bool as_text) const {
   v1::ScanRequest request;
-  request.set_as_text(as_text || !filter_);
+  request.set_as_text(as_text || !filter_ || search_.HasContext());
   if (!request.as_text()) *request.mutable_search() = MakeSearchRequest(search_, *filter_);
   if (const TimeRange times{search_.since_ns, search_.until_ns}; with_times || times.is_set())
     *request.mutable_times() = times.ToQuery();
   return request;
+}
+
+std::optional<FileFilter> FileSearch::MakeFileFilter(UserCredentials user, bool prunes) const {
+  if (!filter_ || search_.invert) return std::nullopt;
+  const auto needs_string = [](const std::string& text) {
+    const auto pattern = LinePattern::Compile(text, /*ignore_case=*/false);
+    return pattern.ok() && !(*pattern)->MayMatchWith({});
+  };
+  if (!needs_string(filter_->pattern) && std::ranges::none_of(filter_->also, needs_string))
+    return std::nullopt;
+  v1::ScanRequest request = MakeScanRequest(/*with_times=*/false, /*as_text=*/false);
+  *request.mutable_search() = MakeSearchRequest(search_, *filter_);
+  return FileFilter{std::move(user), std::move(request), load_, prunes};
 }
 
 absl::StatusOr<uint64_t> FileSearch::Run(File& file, uint64_t size, LineListener& listener) {
@@ -157,7 +172,9 @@ absl::Status FileSearch::Continue(File& file, ByteRange range, LineJoiner& joine
 bool FileSearch::UsesServers(const File& file, ByteRange range) const {
   const auto* const planned = dynamic_cast<const PlannedFile*>(&file);
   if (planned != nullptr && planned->HasSearched(range)) return true;
-  return filter_ && range.end - range.begin > max_read_bytes_ &&
+  // With context, a plan has fetched the text of a short range.
+  const uint64_t max_read_bytes = search_.HasContext() ? kLocalReadBytes : max_read_bytes_;
+  return filter_ && range.end - range.begin > max_read_bytes &&
          dynamic_cast<const BufferedFile*>(&file) == nullptr;
 }
 
@@ -194,7 +211,24 @@ absl::Status FileSearch::SearchHere(File& file, ByteRange range, Buffer begin,
   return absl::OkStatus();
 }
 
+absl::Status FileSearch::SearchAround(File& file, ByteRange range, LineJoiner& joiner) {
+  LineSearch options = search_;
+  options.lines_before = options.lines_after = options.limit = 0;
+  options.positions = true;
+  FileSearch plain(client_, std::move(options), patterns_, max_read_bytes_);
+  plain.load_ = load_;
+  ContextFeeder feeder(file, range, search_.lines_before, joiner);
+  LineJoiner matches(plain.search_, matcher(), feeder);
+  matches.StartAt(range.begin);
+  const absl::Status searched = plain.SearchChunks(file, range, matches);
+  if (joiner.is_enough() && absl::IsCancelled(searched)) return absl::OkStatus();
+  APPENDFS_RETURN_IF_ERROR(searched);
+  APPENDFS_RETURN_IF_ERROR(InterruptionStatus());
+  return feeder.Finish(range.end - matches.begun().size(), matches.line_ends());
+}
+
 absl::Status FileSearch::SearchChunks(File& file, ByteRange range, LineJoiner& joiner) {
+  if (search_.HasContext()) return SearchAround(file, range, joiner);
   PartJoiner parts(file, range.end, joiner);
   auto* const planned = dynamic_cast<PlannedFile*>(&file);
   while (range.begin < range.end && !joiner.is_enough() && InterruptionStatus().ok()) {

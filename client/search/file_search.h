@@ -7,6 +7,7 @@
 
 #include "client/appendfs.h"
 #include "client/read/time_range.h"
+#include "client/search/file_sifter.h"
 #include "client/search/search_lines.h"
 #include "client/search/search_load.h"
 #include "client/search/search_patterns.h"
@@ -55,6 +56,9 @@ class FileSearch {
 
   // Returns the request, without chunks, whose results a PlannedFile needs for this search.
   v1::ScanRequest MakeScanRequest(bool with_times, bool as_text) const;
+  // Returns nullopt unless some string must be in every line that the search selects.
+  std::optional<FileFilter> MakeFileFilter(UserCredentials user, bool prunes) const;
+
   // Returns this search with another start of its time range. It avoids the same chunkservers.
   std::unique_ptr<FileSearch> WithSince(uint64_t since_ns, bool counts_seconds = false) const;
   const std::shared_ptr<SearchLoad>& load() const { return load_; }
@@ -74,6 +78,8 @@ class FileSearch {
   absl::Status SearchHere(File& file, ByteRange range, Buffer begin, Decompressor* decompressor,
                           LineJoiner& joiner, absl::Status& damage) const;
   absl::Status SearchChunks(File& file, ByteRange range, LineJoiner& joiner);
+  // Like SearchChunks, for a search with context.
+  absl::Status SearchAround(File& file, ByteRange range, LineJoiner& joiner);
   // Searches the start of the range, as far as one page of the chunk list reaches. Returns the
   // offset at which the search continues.
   absl::StatusOr<uint64_t> SearchPage(File& file, ByteRange range, PartJoiner& parts,
@@ -82,7 +88,7 @@ class FileSearch {
   Client& client_;
   const LineSearch search_;
   const CompiledPatterns patterns_;
-  const std::optional<ServerFilter> filter_;  // unset if the client must see all lines
+  const std::optional<ServerFilter> filter_;  // unset if servers cannot search
   const uint64_t max_read_bytes_;
   std::shared_ptr<SearchLoad> load_ = std::make_shared<SearchLoad>();
 };

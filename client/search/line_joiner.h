@@ -52,6 +52,13 @@ class LineJoiner {
   absl::Status Finish();
   // Drops the incomplete line and the context, because the next bytes are skipped.
   void OnGap();
+  // Like OnGap, for a known number of bytes. The next line has `line_ends` newlines before it.
+  void Skip(uint64_t bytes, uint64_t line_ends) {
+    OnGap();
+    at_ += bytes;
+    line_ends_ = line_ends;
+  }
+  bool has_pending_context() const { return context_.is_pending(); }
   absl::Status Flush() { return listener_.Flush(); }
 
   // Returns TOO_LARGE if the line at `offset`, with `bytes` so far, is too long to keep in memory.

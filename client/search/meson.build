@@ -1,10 +1,12 @@
 # Searches, for the command only: what mounts and programs load needs no regular expressions.
 search_lib = static_library('appendfs_search',
   'chunk_search.cc',
+  'context_feeder.cc',
   'directory_plan.cc',
   'entry_completion.cc',
   'file_planner.cc',
   'file_search.cc',
+  'file_sifter.cc',
   'follow_start.cc',
   'line_joiner.cc',
   'part_joiner.cc',

@@ -73,6 +73,9 @@ class ReadingClient : public Client {
   }
   absl::Status RemoveXattr(InodeId, std::string_view) override { return Refuse(); }
 
+ protected:
+  Client& client() const { return client_; }
+
  private:
   static absl::Status Refuse() { return MakeError(v1::READ_ONLY, "this client only reads"); }
 

@@ -129,6 +129,34 @@ TEST(FileSearchTest, Run_RandomCutsAndFailures_AsGrep) {
   }
 }
 
+TEST(FileSearchTest, Run_ContextInALargeFile_AsGrepAndReadsOnlyAroundTheMatches) {
+  for (uint32_t seed = 1; seed <= 40; ++seed) {
+    RandomPatterns random(seed);
+    const std::string filler(static_cast<size_t>(1) << random.Below(11) << 5, '.');
+    std::string text;
+    for (int stretch = 0; stretch < 4; ++stretch) {
+      for (int left = random.Below(4); left > 0; --left)
+        text += random.Below(2) == 0 ? "a match\n" : "\n";
+      if (stretch == 3) break;
+      for (const size_t end = text.size() + (2 << 20); text.size() < end;) text += filler + "\n";
+    }
+    if (random.Below(2) == 0) text.pop_back();
+    SearchedFile cluster(text);
+    cluster.AddChunk(1 + random.Below(3 << 20));
+    cluster.AddChunk(text.size());
+    const LineSearch search{.patterns = {"match"},
+                            .positions = true,
+                            .limit = static_cast<uint64_t>(random.Below(4)),
+                            .lines_before = static_cast<uint64_t>(random.Below(3)),
+                            .lines_after = static_cast<uint64_t>(1 + random.Below(2))};
+    Collected found;
+    SearchedFile::Opened file(cluster);
+    ASSERT_TRUE((*FileSearch::Create(cluster, search))->Run(file, text.size(), found).ok());
+    ASSERT_TRUE(found.lines == GrepPlainly(text, search)) << "seed " << seed;
+    EXPECT_LT(cluster.read_here, text.size() / 3) << "seed " << seed;
+  }
+}
+
 TEST(FileSearchTest, RunLines_RandomRangesOfRecords_AsGrepOfTheLinesThatEndInThem) {
   for (uint32_t seed = 1; seed <= 200; ++seed) {
     RandomPatterns random(seed);

@@ -233,6 +233,14 @@ def search(world: World, variant: int) -> None:
         due = [line for line in lines_of(path, file.content) if line[5:6] == digit.encode()]
         is_excused = world.model.log(path).may_be_gone or path in warnings
         require(found.get(path, []) == due or is_excused, "grep disagrees with the file", path)
+    # The filter can leave out files only for a pattern with a fixed string, such as a line's start.
+    lines = [line for path, file in files.items() for line in lines_of(path, file.content)]
+    start = lines[variant % len(lines)][:6].decode() if lines else "000000"
+    found, warnings = search_files(world, f"^{start}")
+    for path, file in files.items():
+        due = [line for line in lines_of(path, file.content) if line.startswith(start.encode())]
+        is_excused = world.model.log(path).may_be_gone or path in warnings
+        require(found.get(path, []) == due or is_excused, "the filter has hidden a line", path)
 
 
 @action()

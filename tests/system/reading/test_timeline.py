@@ -12,6 +12,7 @@ import pytest
 from archive.sites import MakeCluster
 from cluster import APPENDFS, Cluster, environment
 from harness.fleet import TOP, Fleet, readme_fleet
+from harness.console import console_of
 from harness.here import Here
 from harness.joined_host import JoinedHost, invite_by_name, invite_hosts, problems
 from harness.logs import append_synced, opened, rotate
@@ -148,6 +149,9 @@ def test_search_names_a_silent_host(make_cluster: MakeCluster, tmp_path: Path) -
             found = run(APPENDFS, "grep", "-r", "ERROR", "/", check=False, env=environment(
                 APPENDFS_MASTER=cluster.master, **cluster.identity("reader")))
             assert "appendfs: /web2: lines may be missing from host web2" in found.stderr
+            with console_of(cluster.master, cluster.identity()) as console:
+                for page in "matches", "download":
+                    assert "missing from host web2" in console.get(page, q="ERROR", path=TOP)[1]
             for output in followers:
                 wait_until(lambda: output.read_text().count("missing from host web2") == 1)
         wait_until(lambda: said(TOP) == "")

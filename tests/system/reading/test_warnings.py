@@ -1,5 +1,6 @@
 """Results come first: what the readers say about gaps, cursors, times and encodings."""
 
+import gzip
 import json
 import os
 import subprocess
@@ -51,6 +52,16 @@ def test_follower_sums_up_the_gaps_before_its_start(removed_jobs: Here, tmp_path
         tail.await_output("request failed\n")
         tail.await_warning(f"missing from {JOBS} logs")
         assert "job1.log" not in tail.errors.read_text()
+
+
+def test_follower_sums_up_the_files_that_are_not_text(here: Here, tmp_path: Path) -> None:
+    append(here.m / "app.log")
+    for number in range(JOBS):
+        (here.m / f"old{number}.log").write_bytes(gzip.compress(b"line\n"))
+    (here.m / "core.log").write_bytes(bytes(range(256)))
+    with Tail(tmp_path).running(here, "-qF", "-n+1", f"{here.name}/*.log") as tail:
+        tail.await_warning(f"is not followed; the same applies to {JOBS - 1} other files")
+        tail.await_warning("core.log: is neither text")
 
 
 def test_console_folds_gaps_and_offers_a_search_in_files(removed_jobs: Here) -> None:
