@@ -217,7 +217,7 @@ open one, or N chunkservers with three.
   read-tools   what tail, grep, sed, cut and awk lose on a growing log
   reads        first and repeated reads of sealed and unsealed files
   rotation     the pause of a writer, 10,000 logs that are due at once, the cost of -o lines
-  search       searches of 1 GB from 150 hosts, beside ripgrep and VictoriaLogs if they are in PATH
+  search       searches of 1 and 5 GB, beside ripgrep and VictoriaLogs if they are in PATH
   spool        logging to a mount with a spool while the cluster is down
   stalls       the pause of a writer when a chunkserver or its disk fails
   steady       the cost of 1, 8 and 30 hosts that each log 100 lines a second, beside rsyslog
