@@ -57,9 +57,10 @@ def elapsed_from_afar(command: str, ports: Sequence[int], round_trip: float,
                                                             family=socket.AF_UNIX))
             stack.callback(door.shutdown, socket.SHUT_RDWR)
             in_background(forward, door, ("127.0.0.1", port), round_trip / 2)
-        return float(subprocess.check_output(
+        elapsed = subprocess.check_output(
             ["unshare", "--net", sys.executable, __file__, doors, command, *map(str, ports)],
-            env=env, timeout=600))
+            env=env, timeout=600)
+    return float(elapsed)
 
 
 def run_inside(doors: str, command: str, *ports: str) -> None:

@@ -103,7 +103,7 @@ def evict(*directories: Path) -> None:
 
 
 class Peer:
-    """VictoriaLogs with the local copies. Its mapped files leave the cache only while it is down."""
+    """VictoriaLogs with the local copies. Its mapped files stay cached while it runs."""
 
     def __init__(self, directory: Path, local: Path) -> None:
         self._data, self._address = directory / "peer", f"127.0.0.1:{first_port()}"
@@ -227,7 +227,8 @@ def print_writer(cluster: Cluster, env: dict[str, str]) -> None:
 
 
 def measure_fleet(hosts: int, size: float) -> None:
-    print(f"{size / 1e9:g} GB of {hosts} hosts; afar is {ROUND_TRIP * 1000:.0f} ms away", flush=True)
+    print(f"{size / 1e9:g} GB of {hosts} hosts; afar is {ROUND_TRIP * 1000:.0f} ms away",
+          flush=True)
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(contextlib.closing(Cluster(mounts=1)))
         point = stack.enter_context(cluster.mounted(f"logger,spool={cluster.dir}/spool"))
