@@ -353,9 +353,9 @@ absl::StatusOr<std::unique_ptr<DirectoryPlan>> PlanDirectories(
         return !IsExcludedDirectory(options.files, name, /*is_argument=*/false);
       }};
   if (options.ReadsLogs()) wanted.logs = options.times;
-  // With rules, a hint may depend on a file without a match.
-  const bool prunes =
-      options.files.recursive && options.files.rules.empty() && !options.needs_all_names;
+  // With rules or symlinks, a hint may depend on a file without a match.
+  const bool prunes = options.files.recursive && options.files.rules.empty() &&
+                      !options.files.follow_symlinks && !options.needs_all_names;
   if (!lists_all && options.wants_only_gaps && prunes)
     wanted.filter = {.user = ThisUser(), .prunes = true};
   else if (!lists_all && options.search != nullptr)

@@ -72,8 +72,8 @@ absl::Status DirectoryPlan::BeginVisit(Visit visit, std::vector<Visit>& visits) 
     const absl::StatusOr<FileStatus> found = Lookup(inode, steps.front());
     if (IsTransient(found.status()) || HasReason(found.status(), v1::INTERRUPTED))
       return found.status();
-    // A path that the plan cannot follow may end in a pattern for the files of a tree.
-    may_prune_ &= found.ok() ? found->type != v1::SYMLINK : steps.front() != "..";
+    // A path that the plan cannot follow to a directory may select files of a tree.
+    may_prune_ &= found.ok() ? found->type == v1::DIRECTORY : steps.front() != "..";
     // The caller meets any other problem again, and reports it with its path.
     if (!found.ok() || found->type != v1::DIRECTORY) return absl::OkStatus();
     ancestor_names_[{inode, steps.front()}] = *found;
@@ -207,7 +207,14 @@ absl::Status DirectoryPlan::FetchRemaining() {
   if (may_prune_) APPENDFS_RETURN_IF_ERROR(FetchPages(subsets, request_));
   // An entry that has left its directory meanwhile may be in one that was pruned before.
   const auto is_whole = [this](const auto& one) { return StillHas(one.first, one.second); };
-  if (!may_prune_ || !std::ranges::all_of(subsets, is_whole)) {
+  // The files of a log are searched together, even if some were moved to another directory.
+  const auto has_pruned_log = [this](const auto& one) {
+    return std::ranges::any_of(one.second.listing.entries, [this](const DirectoryEntry& entry) {
+      return entry.status && HasPrunedLog(LogOf(*entry.status));
+    });
+  };
+  if (!may_prune_ || !std::ranges::all_of(subsets, is_whole) ||
+      std::ranges::any_of(directories_, has_pruned_log)) {
     pruned_logs_.clear();
     pruned_files_ = 0;
     APPENDFS_RETURN_IF_ERROR(FetchPages(std::move(pruned), request_));

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from cluster import PATIENCE, Cluster
 from harness.guests import invite
+from harness.here import Here
 from harness.logs import append_synced, rotate
 from operations.scrape import metrics
 from reading.test_search_plan import ask, master_calls
@@ -57,14 +58,14 @@ class Logs:
         # The last id may continue in the next write, chunk or file.
         cut = len(text) - self.random.choice([0, 0, 0, 12])
         append_synced(path, text[:cut])
-        if self.random.random() < 0.5:
+        if self.random.random() < 0.5 and path.stat().st_nlink == 1:  # rotate refuses hard links
             rotate(self.cluster, f"/{path.relative_to(self.cluster.m)}", path.parent)
         if self.random.random() < 0.9:
             append_synced(path, text[cut:])
 
     def change(self) -> None:
         path = self.random.choice(self.paths)
-        files = [one for one in path.parent.iterdir() if one.is_file()] or [path]
+        files = sorted(one for one in path.parent.iterdir() if one.is_file()) or [path]
         file, choice = self.random.choice(files), self.random.random()
         if choice < 0.6 or not file.exists():
             self.append(path)
@@ -135,6 +136,20 @@ def test_guest_gets_the_filter_and_a_deleted_index_returns(logs: Logs) -> None:
         assert chunks(cluster, "excluded") - before >= len(logs.paths) // 2
         for directory in cluster.dir.glob("cs?/index"):
             shutil.rmtree(directory)
+
+
+def test_log_is_whole_wherever_its_files_are_named(here: Here) -> None:
+    for directory in "app", "old":
+        (here.m / directory).mkdir()
+    append_synced(here.m / "app/a.log", "the first\nhalf of a NEED")
+    rotated = Path(rotate(here.cluster, f"{here.name}/app/a.log", here.m / "app")).name
+    append_synced(here.m / "app/a.log", "LE\n")
+    (here.m / "old/current").symlink_to("../app/a.log")
+    for paths in ["-R", here.name], ["-r", here.name, f"{here.name}/app/a.log"]:
+        assert ask(here.cluster, ["grep", "0123456789abcdef", *paths]) == (1, "", "")
+    (here.m / "app" / rotated).rename(here.m / "old" / rotated)
+    assert ask(here.cluster, ["grep", "-r", "--last", "5", "NEEDLE", here.name]) == (
+        0, f"{here.name}/app/a.log:half of a NEEDLE\n", "")
 
 
 @pytest.mark.slow
