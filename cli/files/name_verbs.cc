@@ -3,7 +3,6 @@
 #include <CLI/CLI.hpp>
 #include <atomic>
 #include <iostream>
-#include <optional>
 #include <ranges>
 #include <set>
 #include <span>
@@ -18,8 +17,8 @@
 #include "cli/support/path_walk.h"
 #include "cli/support/paths.h"
 #include "client/meta/path.h"
+#include "client/search/ordered_jobs.h"
 #include "common/str_cat.h"
-#include "common/util/parallel.h"
 #include "common/util/plural.h"
 
 namespace appendfs::cli {
@@ -76,18 +75,19 @@ class Removal {
   }
   bool RemoveFiles(InodeId directory, const std::string& path,
                    std::span<const DirectoryEntry> files) {
-    std::vector<std::optional<absl::Status>> results(files.size());
     std::atomic<bool> is_down = false;
-    ForEachIndex(files.size(), kConcurrentRemovals, [&](size_t i) {
-      if (is_down) return;
-      results[i] = MayRemove(client_, {directory, path, files[i].name});
-      if (results[i]->ok()) results[i] = client_.Unlink(directory, files[i].name);
-      if (IsTransient(*results[i])) is_down = true;
-    });
+    OrderedJobs<std::pair<size_t, absl::Status>> jobs(
+        files.size(), kConcurrentRemovals, [&](size_t i, auto give) {
+          if (is_down) return;
+          absl::Status status = MayRemove(client_, {directory, path, files[i].name});
+          if (status.ok()) status = client_.Unlink(directory, files[i].name);
+          if (IsTransient(status)) is_down = true;
+          give({i, std::move(status)});
+        });
     bool all = true;
-    for (size_t i = 0; i < files.size(); ++i)
-      if (results[i] && !(master_down_ && IsTransient(*results[i])))
-        all &= Count(Join(path, files[i].name), /*is_directory=*/false, *results[i]);
+    while (const auto result = jobs.Next())
+      if (const auto& [i, status] = *result; !(master_down_ && IsTransient(status)))
+        all &= Count(Join(path, files[i].name), /*is_directory=*/false, status);
     return all;
   }
   bool Count(const std::string& path, bool is_directory, const absl::Status& status) {

@@ -151,6 +151,19 @@ def test_rm_and_mv_take_patterns_literally(here: Here) -> None:
     assert os.listdir(here.m2) == ["report1"]
 
 
+def test_killed_rm_has_named_all_but_the_removals_in_flight(here: Here) -> None:
+    for number in range(600):
+        (here.m / f"{number:03}").touch()
+    variables = environment(APPENDFS_MASTER=here.cluster.master, **here.cluster.identity())
+    with subprocess.Popen([APPENDFS, "rm", "-rv", here.name], env=variables,
+                          stdout=subprocess.PIPE, text=True) as rm:
+        first = rm.stdout.readline()
+        rm.kill()
+        named = (first + rm.stdout.read()).count("\n")
+    left = len(here.cluster.cli("ls", here.name).stdout.split())
+    assert left > 0 and 0 <= 600 - left - named <= 32
+
+
 def test_pattern_reports_a_directory_that_the_user_cannot_read(here: Here) -> None:
     here.m.chmod(0o755)
     for name, mode in (("open", 0o755), ("private", 0o700)):
