@@ -35,7 +35,7 @@ std::string_view DescribeFileWarning(FileWarning warning) {
       return "has lines that arrived in the time range but were written before it, as in an "
              "outage; an earlier start includes them";
     case FileWarning::kBinary:
-      return "is neither text nor in a known format, so any lines in it are not found; store it "
+      return "is neither text nor in a known format, so any lines in it are not decoded; store it "
              "uncompressed, or with gzip, zstd, xz, bzip2 or lz4";
     case FileWarning::kNotFollowed: return "is compressed or in UTF-16, and is not followed";
   }

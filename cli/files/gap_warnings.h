@@ -55,9 +55,11 @@ class GapReport {
   GapReport(const GapReport&) = delete;
 
   void Add(PathGap gap) { gaps_.logs.push_back(std::move(gap)); }
-  // The result must not outlive this object.
+  // The result warns of each file once. It must not outlive this object.
   WarnOfFile OfFiles() {
-    return [this](const std::string& path, FileWarning kind) { gaps_.files[kind].insert(path); };
+    return [this](const std::string& path, FileWarning kind) {
+      if (known_files_.emplace(kind, path).second) gaps_.files[kind].insert(path);
+    };
   }
   void BeforeResults(const Gaps& gaps = {});
   void AfterResults();
@@ -66,6 +68,7 @@ class GapReport {
   const bool lists_all_;
   const Warn warn_;  // may be empty
   Gaps gaps_;
+  std::set<std::pair<FileWarning, std::string>> known_files_;
 };
 
 }  // namespace appendfs::cli

@@ -3,6 +3,7 @@
 import gzip
 import json
 import os
+import random
 import subprocess
 from pathlib import Path
 
@@ -11,9 +12,9 @@ import pytest
 from cluster import APPENDFS, environment
 from harness.console import console_of
 from harness.here import Here
-from harness.logs import append, rotate
+from harness.logs import append, append_synced, rotate
 from harness.tail import Tail
-from tools import run
+from tools import daemon, run
 
 JOBS = 10
 
@@ -62,6 +63,20 @@ def test_follower_sums_up_the_files_that_are_not_text(here: Here, tmp_path: Path
     with Tail(tmp_path).running(here, "-qF", "-n+1", f"{here.name}/*.log") as tail:
         tail.await_warning(f"is not followed; the same applies to {JOBS - 1} other files")
         tail.await_warning("core.log: is neither text")
+
+
+def test_search_that_follows_names_a_binary_file_once(here: Here) -> None:
+    (here.m / "core").write_bytes(random.Random(1).randbytes(3000))
+    (here.m / "app.log").write_text("failed before\n")
+    variables = environment(APPENDFS_MASTER=here.cluster.master, **here.cluster.identity())
+    with daemon(APPENDFS, "grep", "--follow", "-r", "failed", here.name, env=variables, text=True,
+                stdout=subprocess.PIPE, stderr=subprocess.PIPE) as grep:
+        assert "failed before" in grep.stdout.readline()
+        for _ in range(2):  # the warnings of each poll precede the lines of the next
+            append_synced(here.m / "app.log", "failed again\n")
+            assert "failed" in grep.stdout.readline()
+        grep.terminate()
+        assert grep.stderr.read().count("core: is neither text") == 1
 
 
 def test_console_folds_gaps_and_offers_a_search_in_files(removed_jobs: Here) -> None:
