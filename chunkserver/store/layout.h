@@ -24,7 +24,7 @@ namespace appendfs::layout {
 //     position                     last known position of the master's log; may be missing
 //     manifest                     how new the sidecars of unsealed replicas are; may be missing
 //     journal/0001.seg ...         segments: preallocated, zero-filled, reused
-//     index/1 ...                  the word index (search/index_segment.h); may be deleted
+//     index/1 ...                  the word index (index_segment.h); may be deleted
 //     chunks/00 ... chunks/ff/     by the lowest byte of the handle
 //       00000000000002a7.data      the chunk's bytes, raw, or
 //       00000000000002a7.zst       compressed: "zstd -d" gives the same bytes
