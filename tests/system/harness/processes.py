@@ -40,13 +40,16 @@ def kill_daemon(keeper: int, number: int = signal.SIGKILL) -> float:
 
 
 def kill_mount(stats: dict[str, Any]) -> None:
-    """Kills the mount with these statistics, and waits until its daemon has freed the spool."""
-    process = os.pidfd_open(stats["daemon_pid"])
+    """Kills the mount with these statistics, and waits until its keeper and its daemon have freed
+    the spool and /dev/fuse. The kernel aborts an earlier call with ECONNABORTED, not ENOTCONN."""
+    processes = [os.pidfd_open(stats[name]) for name in ("pid", "daemon_pid")]
     try:
         os.kill(stats["pid"], signal.SIGKILL)
-        assert select.select([process], [], [], 60)[0], "the daemon does not end"
+        for process in processes:
+            assert select.select([process], [], [], 60)[0], "the mount does not end"
     finally:
-        os.close(process)
+        for process in processes:
+            os.close(process)
 
 
 def has_exited(pid: int) -> bool:
