@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import APPENDFS, Cluster, environment
+from cluster import APPENDFS, PATIENCE, Cluster, environment
 from harness.logs import append_synced, rotate
 from harness.wall_clock import WallClock, wait_for_cluster_time
 from healing.replicas import wait_for_three
@@ -36,9 +36,17 @@ class Hours:
         self.clock.put(self.start(hour) + HOUR // 2 - int(time.time()))
 
     def set_in(self, cluster: Cluster, hour: int) -> None:
-        """Like set, but returns only when the servers date their appends in this hour."""
+        """Like set, but returns only when the servers and the mount date appends in this hour."""
         self.set(hour)
         wait_for_cluster_time(cluster)
+
+        # A session reply from before the servers agreed has told the mount the old time.
+        def is_mount_on_time() -> bool:
+            name = f"probe{time.monotonic_ns()}"
+            append_synced(cluster.m / name, "line\n")
+            return bool(cluster.cli("cat", *self.between(hour, hour + 1), f"/{name}").stdout)
+
+        wait_until(is_mount_on_time, PATIENCE)
 
     def start(self, hour: int) -> int:
         return self._first + hour * HOUR
