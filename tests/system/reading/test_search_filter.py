@@ -13,7 +13,7 @@ from harness.guests import invite
 from harness.here import Here
 from harness.logs import append_synced, rotate
 from operations.scrape import metrics
-from reading.test_search_plan import ask, master_calls
+from reading.plans import ask, master_calls
 from tools import next_second, wait_until
 
 SEED = int(os.environ.get("APPENDFS_TEST_SEED", "1"))

@@ -14,13 +14,12 @@ from cluster import APPENDFS, EMULATING_APPENDFS, PATIENCE, Cluster, environment
 from harness.guests import invite
 from harness.here import Here
 from harness.logs import append_synced
-from operations.scrape import metrics
+from reading.plans import ask, master_calls
 from reading.random_tree import RandomTree
 from tools import daemon, run, wait_until
 
 CHUNK_BYTES = 256 << 10
 SEED = int(os.environ.get("APPENDFS_TEST_SEED", "1"))
-Answer = tuple[int, str, str]
 
 
 @pytest.fixture(scope="module", name="tree")
@@ -31,15 +30,6 @@ def fixture_tree() -> Iterator[RandomTree]:
         invite(cluster, "reader", "--directory", "/hosts", "--rights", "read")
         wait_until(lambda: list(cluster.dir.glob("cs?/chunks/*/*.zst")), PATIENCE)
         yield tree
-
-
-def ask(cluster: Cluster, command: list[str], name: str = "operator", plans: bool = True) -> Answer:
-    """Without `plans`, the master's plans are empty, so the client opens each file."""
-    variables = environment(APPENDFS_MASTER=cluster.master, APPENDFS_WITHOUT_PLANS="1",
-                            **cluster.identity(name))
-    done = run(APPENDFS if plans else EMULATING_APPENDFS, *command, env=variables, check=False,
-               timeout=PATIENCE)
-    return done.returncode, done.stdout, done.stderr
 
 
 def test_search_without_plans_asks_for_each_file(here: Here) -> None:
@@ -150,11 +140,6 @@ def test_follower_keeps_the_last_lines_of_a_removed_log(here: Here, words: str) 
         log.write_text("another log\n")
         follower.send_signal(signal.SIGCONT)
         assert follower.stdout.readline() == b"last words\n"
-
-
-def master_calls(cluster: Cluster, kind: str = "") -> int:
-    return int(sum(count for (name, labels), count in metrics(cluster.master).items()
-                   if name == "appendfs_master_call_seconds_count" and kind in ("", labels[0][1])))
 
 
 def test_requests_do_not_grow_with_hosts(tmp_path: Path) -> None:
