@@ -76,15 +76,15 @@ absl::Status SpoolShareError() {
 
 Stamper::Origin FindClockOrigin(const Appender::Shared& shared) {
   const auto measure = [&shared] {
-    const Duration now = shared.clock.Monotonic();
-    const std::optional<uint64_t> agreed = shared.master.ClusterNanos();
+    const auto now = static_cast<uint64_t>(shared.clock.Monotonic().count());
     return Stamper::Origin{
-        (agreed ? *agreed : shared.clock.WallNanos()) - static_cast<uint64_t>(now.count()),
-        agreed.has_value()};
+        .own_ns = shared.clock.WallNanos() - now,
+        .agreed_ns = shared.master.ClusterNanos().transform([now](auto ns) { return ns - now; })};
   };
-  // A thread that is preempted between the two clocks gets a result that is too high.
-  const Stamper::Origin first = measure(), second = measure();
-  return first.is_agreed && first.wall_ns < second.wall_ns ? first : second;
+  // A thread that is preempted between the clocks gets a result that is too high.
+  Stamper::Origin origin = std::ranges::min(measure(), measure(), {}, &Stamper::Origin::agreed_ns);
+  origin.is_in_doubt = shared.master.IsTimeInDoubt();
+  return origin;
 }
 
 }  // namespace

@@ -10,25 +10,30 @@ namespace appendfs {
 
 std::string Stamper::ForSending(std::span<const AppendCompletion::Record> records, uint64_t bytes) {
   const Origin origin = origin_ ? origin_() : Origin();
-  return origin.is_agreed ? Encode(records, bytes, origin.wall_ns) : "";
+  return origin.agreed_ns && !origin.is_in_doubt ? Encode(records, bytes, *origin.agreed_ns) : "";
 }
 
 std::string Stamper::ForSpool(std::span<const AppendCompletion::Record> records, uint64_t bytes,
                               WriteTime& written) {
   if (!origin_) return "";
   const Origin origin = origin_();
-  written.is_by_own_clock = !origin.is_agreed;
-  return Encode(records, bytes, origin.wall_ns);
+  written.is_by_own_clock = !origin.agreed_ns || origin.is_in_doubt;
+  return Encode(records, bytes, written.is_by_own_clock ? origin.own_ns : *origin.agreed_ns);
 }
 
 std::string Stamper::FromSpool(const std::string& stamps, uint64_t bytes,
                                const WriteTime& written) const {
   const Origin origin = origin_ ? origin_() : Origin();
-  if (!origin.is_agreed) return "";
+  if (!origin.agreed_ns) return "";
   if (!written.is_by_own_clock) return stamps;
-  const Duration error(static_cast<int64_t>(written.wall_ns - origin.wall_ns) -
-                       written.monotonic.count());
+  const auto ahead_of = [&written](uint64_t origin_ns) {
+    return Duration(static_cast<int64_t>(written.wall_ns - origin_ns)) - written.monotonic;
+  };
+  const Duration error = ahead_of(*origin.agreed_ns);
   if (std::chrono::abs(error) <= AgreedClock::kMaxSkew) return stamps;
+  // They are from after the jump, which may have been the whole cluster's.
+  if (origin.is_in_doubt && std::chrono::abs(ahead_of(origin.own_ns)) <= AgreedClock::kMaxSkew)
+    return "";
   const auto error_ms = static_cast<uint64_t>(error / std::chrono::milliseconds(1));
   return ChangeStamps(stamps, bytes, [error_ms](uint64_t ms) { return ms - error_ms; });
 }

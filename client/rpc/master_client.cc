@@ -119,19 +119,12 @@ class LinkMasterClient final : public MasterClient {
   void Adopt(const v1::OpenSessionResponse& session) override {
     cluster_->AddSaved({session.masters().begin(), session.masters().end()});
     Learn(session);
-    Agree(session.boot_time_ns());
+    cluster_clock_.Agree(session.boot_time_ns(), !session.is_time_in_doubt());
   }
   std::optional<uint64_t> ClusterNanos() const override {
-    if (!cluster_clock_.has_agreed()) return std::nullopt;
-    const Duration now = boot_clock_.Monotonic();
-    const uint64_t agreed = cluster_clock_.WallNanosAt(now), own = boot_clock_.WallNanos();
-    const auto is_near = [own](uint64_t time) {
-      return std::chrono::abs(Duration(static_cast<int64_t>(own - time))) <= AgreedClock::kMaxSkew;
-    };
-    // If this host's clock has jumped away, only the next response tells whether the cluster's has.
-    if (!is_near(agreed) && !is_near(own_boot_ns_ + now.count())) return std::nullopt;
-    return agreed;
+    return cluster_clock_.has_agreed() ? std::optional(cluster_clock_.WallNanos()) : std::nullopt;
   }
+  bool IsTimeInDoubt() const override { return cluster_clock_.IsInDoubt(); }
   void ExpectCluster(const std::string& cluster_uuid) override {
     connection_->OnCluster(cluster_uuid);
     connection_->OnMasters({});  // restarts the leader discovery with that id
@@ -154,16 +147,13 @@ class LinkMasterClient final : public MasterClient {
 
   // The master has read its clock between `sent` and now. The time changes as little as that
   // allows, so a slow response does not disturb it. Returns the cluster's time at the boot.
-  uint64_t LearnTime(uint64_t time_ns, Duration sent) {
+  uint64_t LearnTime(const auto& response, Duration sent) {
     const Duration now = boot_clock_.Monotonic();
+    const uint64_t time_ns = response.time_ns();
     const uint64_t boot_ns = std::clamp<uint64_t>(cluster_clock_.WallNanosAt(now) - now.count(),
                                                   time_ns - now.count(), time_ns - sent.count());
-    Agree(boot_ns);
+    cluster_clock_.Agree(boot_ns, !response.is_time_in_doubt());
     return boot_ns;
-  }
-  void Agree(uint64_t boot_ns) {
-    own_boot_ns_ = boot_clock_.WallNanos() - boot_clock_.Monotonic().count();
-    cluster_clock_.Agree(boot_ns);
   }
 
   // Passes the security state in a response, or a denial of access, to the ClientIdentity. Other
@@ -284,7 +274,7 @@ class LinkMasterClient final : public MasterClient {
         }
         if constexpr (requires { response.time_ns(); }) {
           [[maybe_unused]] const uint64_t boot_ns =
-              response.time_ns() == 0 ? 0 : LearnTime(response.time_ns(), sent);
+              response.time_ns() == 0 ? 0 : LearnTime(response, sent);
           if constexpr (requires { response.boot_time_ns(); }) response.set_boot_time_ns(boot_ns);
         }
         Learn(response);
@@ -320,7 +310,6 @@ class LinkMasterClient final : public MasterClient {
   const Clock& clock_;
   const BootClock boot_clock_{};  // it continues during a suspend
   AgreedClock cluster_clock_{boot_clock_};
-  std::atomic<uint64_t> own_boot_ns_ = 0;  // by this host's clock, when the master told the time
   ClientIdentity* const identity_;
   const std::shared_ptr<KnownCluster> cluster_;
   const std::shared_ptr<LeaderConnection> connection_;

@@ -71,6 +71,8 @@ class MasterClient {
   // Returns the cluster's time in nanoseconds, which is this host's unless that is wrong. It is
   // unknown until a master has told it.
   virtual std::optional<uint64_t> ClusterNanos() const { return std::nullopt; }
+  // Returns true from a jump of this host's clock until a master confirms the cluster's time.
+  virtual bool IsTimeInDoubt() const { return false; }
 
   // Continues a session that another process has opened and received this response for.
   virtual void Adopt(const v1::OpenSessionResponse&) {}

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "common/agreed_clock.h"
 #include "common/clock.h"
 #include "master/base/disk_space_monitor.h"
 #include "master/base/events.h"
@@ -52,10 +53,11 @@ struct LeaderContext {
   RotationDriver* rotation = nullptr;  // null if logs are not rotated
   // Gets the number of rows that a client's request has read. Optional.
   std::function<void(uint64_t)> on_rows_read;
-  Audit* audit = nullptr;                // null if there is no audit log
-  ActivityMonitor* activity = nullptr;   // null if the busiest logs are not tracked
-  MetaLog* arrival_log = &log;           // for the operations that copy, move or restore files
-  SearchSummaries* summaries = nullptr;  // null if searches are not filtered
+  Audit* audit = nullptr;                     // null if there is no audit log
+  ActivityMonitor* activity = nullptr;        // null if the busiest logs are not tracked
+  MetaLog* arrival_log = &log;                // for the operations that copy, move or restore files
+  const AgreedClock* agreed_clock = nullptr;  // `clock`, if the servers' clocks are compared
+  SearchSummaries* summaries = nullptr;       // null if searches are not filtered
 };
 
 }  // namespace appendfs

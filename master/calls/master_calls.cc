@@ -144,8 +144,10 @@ v1::OpenTailRequest WakeRequest(v1::OpenTailRequest request, const v1::Chunk& ta
 }
 
 // Clients send no stamps until they have been told the time.
-uint64_t TimeForStamps(const LeaderContext& context) {
-  return AllowsStamps(*context.log.Snapshot()) ? context.clock.WallNanos() : 0;
+void FillTime(const LeaderContext& context, auto& response) {
+  if (!AllowsStamps(*context.log.Snapshot())) return;
+  response.set_time_ns(context.clock.WallNanos());
+  response.set_is_time_in_doubt(context.agreed_clock && context.agreed_clock->IsInDoubt());
 }
 
 }  // namespace
@@ -200,7 +202,7 @@ void MasterCalls::OpenSession(const v1::OpenSessionRequest& request,
             .count()));
     response.set_chunk_bytes(context_.chunk_bytes);
     response.set_spool_owner(request.spool_owner());
-    response.set_time_ns(TimeForStamps(context_));
+    FillTime(context_, response);
     FillMasterAddresses(context_.masters, response);
     ExchangeSecurityState(*client, caller, 0, "", response);
     std::move(reply)(std::move(response));
@@ -243,7 +245,7 @@ absl::StatusOr<v1::KeepAliveResponse> MasterCalls::DoKeepAlive(const v1::KeepAli
   ClientId client(request.client_id());
   v1::KeepAliveResponse response;
   response.set_incarnation(context_.incarnation);
-  response.set_time_ns(TimeForStamps(context_));
+  FillTime(context_, response);
   FillMasterAddresses(context_.masters, response);
   if (request.has_inherited()) {
     APPENDFS_ASSIGN_OR_RETURN(

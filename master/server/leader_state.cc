@@ -157,6 +157,7 @@ absl::Status LeaderState::OpenChunks() {
   arrival_log_ =
       std::make_unique<ArrivalLog>(*opened_.log, *chunks_, clock_, MakeThreadExecutor("arrivals"));
   context_->arrival_log = arrival_log_.get();
+  context_->agreed_clock = &clock_;
   context_->summaries = &summaries_;
   context_->audit = dependencies_.audit;
   context_->locks = locks_.get();

@@ -61,14 +61,17 @@ void ClockMonitor::OnTick(Duration now) {
     return one.first && !cluster_.servers.IsAlive(one.first);
   });
   // The monotonic clock is read again, because this process may have been paused since `now`.
-  offsets_[ServerId()] = OwnOrigin() - reference_start_;
+  const Duration own = OwnOrigin() - reference_start_;
+  // Reports from before a jump of this clock do not tell whether the others have jumped with it.
+  if (std::chrono::abs(own - offsets_[ServerId()]) > kClocksAgreeWithin) offsets_.clear();
+  offsets_[ServerId()] = own;
   std::vector<Duration> all;
   for (const auto& [server, offset] : offsets_) all.push_back(offset);
   agreed_ = FindAgreedOffset(std::move(all), cluster_.servers.alive_count() + 1);
   if (AgreedClock* const clock = cluster_.options().agreed_clock; clock && agreed_)
     clock->Agree(static_cast<uint64_t>((reference_start_ + *agreed_).count()));
 
-  const Duration right = agreed_.value_or(offsets_[ServerId()]);
+  const Duration right = agreed_.value_or(own);
   // The servers that have yet to register may outvote this master.
   if (!agreed_ && cluster_.Now() - cluster_.started() < kWaitForAllClocks) return;
   const absl::btree_map<ServerId, Duration> before = std::exchange(skews_, {});

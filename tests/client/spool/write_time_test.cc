@@ -42,7 +42,7 @@ class WriteTimeTest : public SpoolCoreTest {
     core_->Put(InodeId(5), batch);
   }
 
-  Stamper::Origin origin_{.wall_ns = 100'000'000'000, .is_agreed = true};
+  Stamper::Origin origin_{.own_ns = 100'000'000'000, .agreed_ns = 100'000'000'000};
   Stamper stamper_;
 };
 
@@ -53,29 +53,44 @@ TEST_F(WriteTimeTest, RecordsOfOneMillisecond_ShareAStamp) {
 
 TEST_F(WriteTimeTest, ClockStepsBack_OnlyALargeStepShows) {
   stamper_.ForSending(Records({5s}), 10);
-  origin_.wall_ns -= 900'000'000;
+  *origin_.agreed_ns -= 900'000'000;
   EXPECT_EQ(Decoded(stamper_.ForSending(Records({5001ms, 6s}), 20)),
             (Stamps{{10, 105'000}, {10, 105'100}}));
-  origin_.wall_ns -= 50'000'000'000;
+  *origin_.agreed_ns -= 50'000'000'000;
   EXPECT_EQ(Decoded(stamper_.ForSending(Records({7s}), 10)), (Stamps{{10, 56'100}}));
 }
 
 TEST_F(WriteTimeTest, ClusterTimeIsUnknown_NoneAreSent) {
-  origin_.is_agreed = false;
+  origin_.agreed_ns.reset();
   EXPECT_EQ(stamper_.ForSending(Records({1s}), 10), "");
   WriteTime written;
   EXPECT_EQ(stamper_.FromSpool(stamper_.ForSpool(Records({1s}), 10, written), 10, written), "");
 }
 
 TEST_F(WriteTimeTest, SpooledByAWrongClock_AreCorrectedOnceTheTimeIsKnown) {
-  origin_.is_agreed = false;
+  origin_.agreed_ns.reset();
   WriteTime written{.wall_ns = 102'000'000'000, .monotonic = 2s};
   const std::string spooled = stamper_.ForSpool(Records({1s, 2s}), 20, written);
-  origin_ = {.wall_ns = 100'500'000'000, .is_agreed = true};
+  origin_.agreed_ns = 100'500'000'000;
   EXPECT_EQ(stamper_.FromSpool(spooled, 20, written), spooled);
-  origin_.wall_ns = 900'000'000'000;
+  origin_.agreed_ns = 900'000'000'000;
   EXPECT_EQ(Decoded(stamper_.FromSpool(spooled, 20, written)),
             (Stamps{{10, 901'000}, {10, 902'000}}));
+}
+
+TEST_F(WriteTimeTest, TimeIsInDoubt_OnlyLinesFromBeforeTheJumpHaveStamps) {
+  WriteTime written;
+  const std::string spooled = stamper_.ForSpool(Records({1s}), 10, written);
+  origin_.own_ns = 900'000'000'000;
+  origin_.is_in_doubt = true;
+  EXPECT_EQ(stamper_.ForSending(Records({2s}), 10), "");
+  EXPECT_EQ(Decoded(stamper_.FromSpool(spooled, 10, written)), (Stamps{{10, 101'000}}));
+
+  written = {.wall_ns = 903'000'000'000, .monotonic = 3s};
+  const std::string later = stamper_.ForSpool(Records({3s}), 10, written);
+  EXPECT_EQ(stamper_.FromSpool(later, 10, written), "");
+  origin_ = {.own_ns = origin_.own_ns, .agreed_ns = origin_.own_ns};
+  EXPECT_EQ(Decoded(stamper_.FromSpool(later, 10, written)), (Stamps{{10, 903'000}}));
 }
 
 TEST_F(WriteTimeTest, Journal_KeepsTheStampsAcrossAPowerFailure) {

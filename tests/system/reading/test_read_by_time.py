@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import APPENDFS, PATIENCE, Cluster, environment
+from cluster import APPENDFS, Cluster, environment
 from harness.logs import append_synced, rotate
 from harness.wall_clock import WallClock, wait_for_cluster_time
 from healing.replicas import wait_for_three
@@ -36,17 +36,9 @@ class Hours:
         self.clock.put(self.start(hour) + HOUR // 2 - int(time.time()))
 
     def set_in(self, cluster: Cluster, hour: int) -> None:
-        """Like set, but returns only when the servers and the mount date appends in this hour."""
+        """Like set, but returns only when the servers date appends in this hour."""
         self.set(hour)
         wait_for_cluster_time(cluster)
-
-        # A session reply from before the servers agreed has told the mount the old time.
-        def is_mount_on_time() -> bool:
-            name = f"probe{time.monotonic_ns()}"
-            append_synced(cluster.m / name, "line\n")
-            return bool(cluster.cli("cat", *self.between(hour, hour + 1), f"/{name}").stdout)
-
-        wait_until(is_mount_on_time, PATIENCE)
 
     def start(self, hour: int) -> int:
         return self._first + hour * HOUR
@@ -188,6 +180,19 @@ def test_bad_times_are_refused(
 
 
 @pytest.mark.slow
+def test_mount_that_starts_as_all_clocks_jump_uses_the_new_time(
+    make_cluster: Callable[..., Cluster], tmp_path: Path,
+) -> None:
+    hours = Hours(tmp_path)
+    cluster = make_cluster(settings=hours.clock.settings)
+    hours.set_in(cluster, 1)
+    hours.set(2)
+    with cluster.mounted() as point:  # its session begins before the servers have agreed
+        wait_for_cluster_time(cluster)
+        append_synced(point / "log", "line\n")
+    assert cluster.cli("cat", *hours.between(2, 3), "/log").stdout == "line\n"
+
+
 def test_every_replica_has_the_times_after_repair(
     make_cluster: Callable[..., Cluster], tmp_path: Path
 ) -> None:
