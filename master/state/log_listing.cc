@@ -1,11 +1,14 @@
 #include "master/state/log_listing.h"
 
+#include <algorithm>
 #include <set>
 #include <string>
 
 #include "absl/functional/function_ref.h"
 #include "common/log_chain.h"
+#include "common/stamps.h"
 #include "common/str_cat.h"
+#include "master/state/append_time.h"
 #include "master/state/log_index.h"
 #include "master/state/reads.h"
 #include "master/state/rotation_rules.h"
@@ -22,13 +25,15 @@ class LogLister {
       : tables_(tables),
         directory_(request.inode()),
         since_second_(request.since_ns() / 1'000'000'000),
-        is_indexed_(is_indexed) {}
+        is_indexed_(is_indexed),
+        misses_late_lines_(request.until_ns() != 0) {}
 
   bool is_full() const { return items_ >= kMaxPage; }
 
   absl::Status Answer(const v1::ListLogsRequest::Query& query, v1::ListLogsResponse::Log& log) {
     ++items_;
     APPENDFS_ASSIGN_OR_RETURN(const bool is_covered, is_indexed_ ? AddFiles(query, log) : false);
+    if (misses_late_lines_) APPENDFS_RETURN_IF_ERROR(RefuseLateLines(query, log));
     if (is_covered || log.has_more() || query.name().empty()) return absl::OkStatus();
     return AddFormerLogs(query, log);
   }
@@ -91,6 +96,24 @@ class LogLister {
     return is_covered;
   }
 
+  // A reader of 0.6.0 stops at the first arrival after its range, and would report success.
+  absl::Status RefuseLateLines(const v1::ListLogsRequest::Query& query,
+                               const v1::ListLogsResponse::Log& log) const {
+    const absl::StatusOr<v1::InodeRecord> current =
+        GetCurrentFile(tables_, InodeId(query.log_id()));
+    uint32_t delay = 0;
+    if (current.ok())  // without the index, no rotated file is listed
+      delay =
+          is_indexed_ ? current->attributes().delay_seconds() : DelayOfLog(current->attributes());
+    for (const v1::DirectoryEntry& file : log.files())
+      delay = std::max(delay, file.entry().attributes().delay_seconds());
+    if (delay <= kLateSeconds) return absl::OkStatus();
+    return MakeError(
+        v1::NOT_SUPPORTED,
+        "a log in this directory has lines that arrived late, and release 0.6.0 cannot "
+        "find them in a range with an end: upgrade this client, or leave out the end");
+  }
+
   // A log that is removed and created again gets a new id, but keeps its name for its users.
   absl::Status AddFormerLogs(const v1::ListLogsRequest::Query& query,
                              v1::ListLogsResponse::Log& log) {
@@ -116,6 +139,7 @@ class LogLister {
   const InodeId directory_;
   const uint64_t since_second_;
   const bool is_indexed_;
+  const bool misses_late_lines_;
   size_t items_ = 0;
 };
 

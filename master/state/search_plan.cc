@@ -98,6 +98,7 @@ absl::StatusOr<v1::ListLogsResponse::Log> DirectoryPlanner::ListOne(
 absl::Status DirectoryPlanner::AddLog(InodeId log, const std::string& name, uint64_t since_ns) {
   v1::ListLogsRequest range;
   range.set_since_ns(since_ns);
+  range.set_until_ns(request_.until_ns());
   v1::ListLogsRequest::Query query;
   query.set_log_id(log.value());
   query.set_name(name);

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "master/state/log_listing.h"
 #include "master/state/reads.h"
 #include "master/tables/layout.h"
 #include "tests/master/expiry/expiry_fixture.h"
@@ -131,6 +132,21 @@ TEST_F(LateRangesTest, BeforeTheRaise_ReadersGetTheSameDelays) {
   RaiseVersion();
   EXPECT_GE(seen.attributes().delay_seconds(), 3500u);
   EXPECT_EQ(seen.attributes().delay_seconds(), Delays("app.log").first);
+}
+
+TEST_F(LateRangesTest, RangeWithAnEndFromTheLastRelease_IsRefusedIfItMayHaveLateLines) {
+  RaiseVersion();
+  v1::ListLogsRequest request;
+  request.set_inode(web_);
+  request.add_queries()->set_log_id(log_);
+  request.set_until_ns(NanosOf(200));
+  EXPECT_TRUE(ListLogs(ns_.tables(), request).ok());
+  Note(0, 10, 100);
+  EXPECT_TRUE(HasReason(ListLogs(ns_.tables(), request).status(), v1::NOT_SUPPORTED));
+  Rotate();
+  EXPECT_TRUE(HasReason(ListLogs(ns_.tables(), request).status(), v1::NOT_SUPPORTED));
+  request.clear_until_ns();
+  EXPECT_TRUE(ListLogs(ns_.tables(), request).ok());
 }
 
 TEST_F(LateRangesTest, NoteAfterTheRaise_OnlyRaisesDelays_WhichSuccessorsRemember) {

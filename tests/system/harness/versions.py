@@ -120,8 +120,9 @@ class MixedCluster(Cluster):
             self.installed / "bin" / "appendfs", "cluster", verb, *arguments, "--dir", self.dir,
             "--json", check=check, timeout=150, env=environment()).stdout)
 
-    def cli_of(self, stage: Path, *arguments: object) -> subprocess.CompletedProcess[str]:
-        return run(stage / "bin" / "appendfs", *arguments,
+    def cli_of(self, stage: Path, *arguments: object,
+               check: bool = True) -> subprocess.CompletedProcess[str]:
+        return run(stage / "bin" / "appendfs", *arguments, check=check,
                    env=environment(APPENDFS_MASTER=self.master, **self.identity()))
 
     def names_of(self, role: str) -> list[str]:

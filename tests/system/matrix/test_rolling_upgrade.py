@@ -10,6 +10,7 @@ import contextlib
 import os
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -24,6 +25,7 @@ from harness.versions import (
     CURRENT_CLUSTER_VERSION, MixedCluster, await_cluster_version, await_refusal, check_features,
     elect, install, use_features,
 )
+from harness.whole_logs import next_time_argument
 from tools import daemon, run, wait_until
 
 SERVICE_USER = 1001
@@ -222,3 +224,65 @@ def test_upgrade_and_downgrade_keep_each_line(tmp_path: Path, per_host: bool) ->
             assert load.by_log(load.output_of(name)) == whole.splitlines()
         cluster.wait_healthy()
         assert cluster.json("admin", "fsck", "--read")["well"]
+
+
+def write_in_an_outage(host: LoggerMount, name: str) -> list[str]:
+    """Writes one line that arrives late, and returns the options for the time of its write."""
+    with open(host.point / name, "ab", buffering=0) as log:
+        log.write(b"early\n")
+        os.fsync(log)
+        since = next_time_argument()
+        with host.cluster.servers_paused():
+            log.write(b"late\n")
+            os.fsync(log)
+            until = next_time_argument()
+            wait_until(lambda: time.time() > int(until[1:]) + 7)  # a shorter delay is not late
+    host.await_drained()
+    return ["--since", since, "--until", until, f"/{name}"]
+
+
+@pytest.mark.seconds(600)
+def test_lines_of_outages_are_found_throughout_an_upgrade(tmp_path: Path) -> None:
+    released = Path(os.environ["APPENDFS_RELEASED_STAGE"]).resolve()
+    program = tmp_path / "mount.appendfs"
+    install(released, program)
+    with contextlib.closing(MixedCluster(released)) as cluster, logger_mount(
+        cluster, "web1", program=program,
+    ) as host:
+        def check(times: list[str]) -> None:
+            assert cluster.cli("grep", "-h", "late", *times).stdout == "late\n"
+            assert "late" in cluster.cli("grep", "-rhw", "late", *times[:-1], "/").stdout
+
+        def check_released_command_is_refused(times: list[str]) -> None:
+            for reader in (["cat", *times], ["grep", "-r", "late", *times[:-1], "/"]):
+                done = cluster.cli_of(released, *reader, check=False)
+                assert done.returncode != 0 and "upgrade this client" in done.stderr, done
+            assert "late" in cluster.cli_of(released, "cat", *times[:2], times[-1]).stdout
+
+        outages = [write_in_an_outage(host, "before.log")]
+        masters = cluster.names_of("master")
+        for name in cluster.names_of("chunkserver") + masters:
+            if name == masters[-1]:
+                elect(cluster, masters[0])
+                check(outages[0])
+                check_released_command_is_refused(outages[0])
+            cluster.installed = STAGE
+            cluster.restart_when_healthy(name)
+        await_cluster_version(cluster)
+        outages.append(write_in_an_outage(host, "old-mount.log"))
+        check_released_command_is_refused(outages[1])
+
+        upgrade_mount(host, program)
+        wait_until(lambda: has_stamps(host), PATIENCE)
+        outages.append(write_in_an_outage(host, "new-mount.log"))
+        for times in outages:
+            check(times)
+        exact = cluster.cli("cat", *outages[-1])
+        assert (exact.stdout, exact.stderr) == ("late\n", "")
+
+
+def has_stamps(host: LoggerMount) -> bool:
+    """A mount learns from a session reply that the cluster takes stamps."""
+    append_synced(host.point / "probe.log", "line\n")
+    lines = host.cluster.cli("grep", "--timestamps", "line", "/probe.log").stdout.splitlines()
+    return any(".000" not in line for line in lines)
