@@ -33,6 +33,7 @@ class LinkChunkClient final : public ChunkClient {
     *call.mutable_read() = request;
     Peer& peer = To(address);
     const bool is_long = request.length() > kShortBytes && !request.fresh();
+    if (is_long) peer.has_scanned = false;
     (is_long ? peer.long_link : peer.link)
         ->Call(std::move(call), deadline,
                [this, &peer, handle = ChunkHandle(request.fresh() && watch_ ? request.handle() : 0),
@@ -50,13 +51,14 @@ class LinkChunkClient final : public ChunkClient {
               SearchDone done) override {
     v1::DataCall call;
     *call.mutable_search() = request;
-    To(address).long_link->Call(
-        std::move(call), deadline,
-        [done = std::move(done)](absl::StatusOr<CallLink::Answer> answer) mutable {
-          if (!answer.ok()) return std::move(done)(answer.status());
-          std::move(done)(
-              SearchReply{std::move(*answer->header.mutable_search()), std::move(answer->payload)});
-        });
+    Peer& peer = To(address);
+    peer.has_scanned = false;
+    peer.long_link->Call(std::move(call), deadline,
+                         [done = std::move(done)](absl::StatusOr<CallLink::Answer> answer) mutable {
+                           if (!answer.ok()) return std::move(done)(answer.status());
+                           std::move(done)(SearchReply{std::move(*answer->header.mutable_search()),
+                                                       std::move(answer->payload)});
+                         });
   }
 
   void Scan(const std::string& address, const v1::ScanRequest& request, Duration deadline,
@@ -68,7 +70,7 @@ class LinkChunkClient final : public ChunkClient {
     peer.long_link->Call(
         std::move(call), deadline,
         [&peer, done = std::move(done)](absl::StatusOr<CallLink::Answer> answer) mutable {
-          peer.scanned_at = answer.ok() ? peer.long_link->last_bytes() : Duration::min();
+          peer.has_scanned = answer.ok();
           --peer.scans;
           if (!answer.ok()) return std::move(done)(answer.status());
           std::move(done)(
@@ -139,18 +141,15 @@ class LinkChunkClient final : public ChunkClient {
           long_link(std::move(long_to)),
           lengths(link, clock, watch),
           lengths_beside_scans(long_link, clock, /*watch=*/false) {}
-    // Returns true if the last thing that the long link has brought was the end of all scans.
-    bool is_between_scans() const {
-      return scans == 0 && scanned_at.load() == long_link->last_bytes();
-    }
+    bool is_between_scans() const { return scans == 0 && has_scanned; }
 
     const std::shared_ptr<CallLink> link;
     // The connection for large responses. Small responses do not queue behind them, and they can be
     // cancelled by closing the connection.
     const std::shared_ptr<CallLink> long_link;
     LengthRequestBatcher lengths, lengths_beside_scans;
-    std::atomic<int> scans = 0;  // in flight
-    std::atomic<Duration> scanned_at = Duration::min();
+    std::atomic<int> scans = 0;             // in flight
+    std::atomic<bool> has_scanned = false;  // the last large request was a successful scan
   };
 
   void NoteIfSilent(const Peer& peer, const absl::Status& status) const {

@@ -3,18 +3,20 @@
 import contextlib
 import os
 import random
+import re
 import shutil
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from cluster import PATIENCE, Cluster
+from cluster import APPENDFS, PATIENCE, Cluster, environment
 from harness.guests import invite
 from harness.here import Here
 from harness.logs import append_synced, rotate
 from operations.scrape import metrics
 from reading.plans import ask, master_calls
-from tools import next_second, wait_until
+from tools import next_second, run, wait_until
 
 SEED = int(os.environ.get("APPENDFS_TEST_SEED", "1"))
 SERVERS = "cs1", "cs2", "cs3"
@@ -50,7 +52,7 @@ class Logs:
             path.parent.mkdir(parents=True, exist_ok=True)
             self.append(path)
 
-    def append(self, path: Path) -> None:
+    def append(self, path: Path, rotations: float = 0.5) -> None:
         count = self.random.choice([1, 3, 3, 900])
         ids = [self.random.randbytes(12).hex() for _ in range(count)]
         self.ids += ids[0], ids[-1]
@@ -58,7 +60,7 @@ class Logs:
         # The last id may continue in the next write, chunk or file.
         cut = len(text) - self.random.choice([0, 0, 0, 12])
         append_synced(path, text[:cut])
-        if self.random.random() < 0.5 and path.stat().st_nlink == 1:  # rotate refuses hard links
+        if self.random.random() < rotations and path.stat().st_nlink == 1:  # not with hard links
             rotate(self.cluster, f"/{path.relative_to(self.cluster.m)}", path.parent)
         if self.random.random() < 0.9:
             append_synced(path, text[cut:])
@@ -124,6 +126,58 @@ def test_searches_agree_while_logs_and_servers_change(logs: Logs) -> None:
             assert answer == ask(cluster, command, name, plans=False), (name, command)
             with_lines += bool(answer[1])
     assert with_lines > 30 and chunks(cluster, "excluded") > 300
+
+
+@pytest.mark.slow
+def test_searches_agree_while_chunks_are_merged_and_files_expire(logs: Logs) -> None:
+    cluster = logs.cluster
+
+    def files() -> set[Path]:
+        return set((cluster.m / "hosts").rglob("*.log*"))
+
+    def handles() -> set[int]:
+        return {chunk["handle"] for path in files()
+                for chunk in cluster.admin_file(f"/{path.relative_to(cluster.m)}")["chunks"]}
+
+    def compare() -> None:
+        command, before = logs.search("/hosts"), files()
+        answers = ask(cluster, command), ask(cluster, command, plans=False)
+        assert answers[0] == answers[1] or files() != before, command
+
+    def compare_until(is_done: Callable[[], object]) -> None:
+        deadline = time.monotonic() + PATIENCE
+        while not is_done():
+            assert time.monotonic() < deadline
+            compare()
+        for _ in range(15):
+            compare()
+
+    seen: set[int] = set()
+    for name in SERVERS:  # each loss seals the chunks that are being written
+        cluster.kill(name)
+        for path in logs.paths:
+            logs.append(path, rotations=0)
+        seen |= handles()
+        cluster.restart(name)
+        cluster.wait_healthy()
+        compare()
+    compare_until(lambda: seen - handles())
+
+    stored = files()
+    half = sum(one.stat().st_size for one in stored) // 2048
+    cluster.cli("expire", "/hosts", "--above", f"{half}K", "--yes")
+    compare_until(lambda: stored - files())
+    assert chunks(cluster, "excluded") > 100
+
+
+def test_search_opens_one_connection_to_each_server(here: Here, tmp_path: Path) -> None:
+    for number in range(12):
+        append_synced(here.m / f"{number}.log", "an ERROR in a growing chunk\n")
+    found = run("strace", "-fo", tmp_path / "calls", "-e", "trace=connect", APPENDFS, "grep", "-r",
+                "ERROR", here.name,
+                env=environment(APPENDFS_MASTER=here.cluster.master, **here.cluster.identity()))
+    ports = re.findall(r"htons\((\d+)\)", (tmp_path / "calls").read_text())
+    assert found.stdout.count("\n") == 12 and len(ports) == len(set(ports)) > 1
 
 
 def test_guest_gets_the_filter_and_a_deleted_index_returns(logs: Logs) -> None:
