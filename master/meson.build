@@ -210,6 +210,7 @@ master_calls_sources = files(
   'calls/master_calls.cc',
   'calls/master_reads.cc',
   'calls/undelivered_hosts.cc',
+  'calls/name_audit.cc',
   'calls/path_claims.cc',
   'calls/peer_registry.cc')
 

@@ -10,6 +10,7 @@
 #include "master/activity/activity_monitor.h"
 #include "master/calls/call_visitor.h"
 #include "master/calls/lease_check.h"
+#include "master/calls/name_audit.h"
 #include "master/calls/path_claims.h"
 #include "master/state/chunk_pages.h"
 #include "master/state/late_ranges.h"
@@ -312,10 +313,24 @@ Reply<v1::MakeNodeResponse> ClientStream::WithFirstChunk(CallContext call_contex
 
 template <class Request>
 void ClientStream::Serve(CallContext call_context, const Request& request) {
-  if constexpr (MutationRequest<Request>)
-    calls_.Mutate(request, AnswerChange(call_context, request, InodesChangedBy(request)));
-  else
+  if constexpr (MutationRequest<Request>) {
+    Reply<ResponseOf<Request>> answer =
+        AnswerChange(call_context, request, InodesChangedBy(request));
+    if constexpr (requires { AuditEntryFor(calls_.context(), caller(), request); }) {
+      if (std::optional<AuditEntry> entry = AuditEntryFor(calls_.context(), caller(), request)) {
+        entry->address = peer_address();
+        answer = [audit = calls_.context().audit, entry = *std::move(entry),
+                  next = std::move(answer)](absl::StatusOr<ResponseOf<Request>> response) mutable {
+          entry.result = response.status();
+          audit->Done(std::move(entry));
+          std::move(next)(std::move(response));
+        };
+      }
+    }
+    calls_.Mutate(request, std::move(answer));
+  } else {
     AnswerTo(call_context, request)(calls_.Read(request));
+  }
 }
 
 void ClientStream::Run(CallContext call_context, v1::MasterCall& call) {

@@ -43,6 +43,7 @@ AuditLog::AuditLog(FileSystem& files, const std::string& directory, const Clock&
     : clock_(clock),
       files_{JsonLinesFile(files, directory, "audit", kMaxLines),
              JsonLinesFile(files, directory, "audit.clients", kMaxLines),
+             JsonLinesFile(files, directory, "audit.files", kMaxLines),
              JsonLinesFile(files, directory, "audit.refusals", kMaxLines)} {}
 
 AuditLog::~AuditLog() {
@@ -74,7 +75,8 @@ v1::AuditRecord AuditLog::ToRecord(AuditEntry entry) const {
 }
 
 void AuditLog::Done(AuditEntry entry) {
-  const Stream stream = IsFromClient(entry) ? kClients : kOperators;
+  Stream stream = IsFromClient(entry) ? kClients : kOperators;
+  if (entry.act.starts_with("Files/")) stream = kFiles;
   const bool is_failed_client_call = stream == kClients && !entry.result.ok();
   v1::AuditRecord record = ToRecord(std::move(entry));
   const std::string kind = is_failed_client_call

@@ -22,12 +22,13 @@ namespace appendfs {
 //
 //   audit.jsonl           calls of operators, and joins; older lines in audit.old.jsonl
 //   audit.clients.jsonl   audited calls of mounts and viewers; audit.clients.old.jsonl
+//   audit.files.jsonl     removals and renames by operators; audit.files.old.jsonl
 //   audit.refusals.jsonl  refused requests; audit.refusals.old.jsonl
 //
-// The files are separate so that no client can push the operators' actions out of the log. Repeats
-// within a minute are collapsed into one more line with a count. This applies to identical changes,
-// all refusals of one identity, and all failed calls of one client. A background thread, started by
-// the first entry, writes and syncs the files. Thread-safe.
+// The files are separate so that no client or `rm -r` can push other actions out of the log.
+// Repeats within a minute are collapsed into one more line with a count. This applies to identical
+// changes, all refusals of one identity, and all failed calls of one client. A background thread,
+// started by the first entry, writes and syncs the files. Thread-safe.
 class AuditLog final : public Audit {
  public:
   // `files` and `clock` must outlive this object.
@@ -38,7 +39,7 @@ class AuditLog final : public Audit {
   void Refused(AuditEntry entry) override;
 
  private:
-  enum Stream : size_t { kOperators, kClients, kRefusals, kStreams };
+  enum Stream : size_t { kOperators, kClients, kFiles, kRefusals, kStreams };
   struct Repeats {
     Stream stream = kOperators;
     Duration since{};      // when the repeated entry first occurred

@@ -58,6 +58,22 @@ def test_calls_of_a_mount_have_a_file_of_their_own(closed: Cluster) -> None:
     assert not [one for one in records(closed, "audit.jsonl") if "SealFile" in one["act"]]
 
 
+def test_removals_and_renames_by_an_operator_have_their_paths(closed: Cluster) -> None:
+    (closed.m / "not-audited").touch()
+    (closed.m / "not-audited").unlink()
+    closed.cli("mkdir", "-p", "/hosts/web1")
+    (closed.m / "hosts/web1/auth.log").touch()
+    closed.cli("mv", "/hosts/web1/auth.log", "/hosts/web1/old\nname")
+    closed.cli("rm", "-r", "/hosts/web1")
+    wait_until(lambda: len(records(closed, "audit.files.jsonl")) >= 3)
+    assert [(one["identity"], one["act"], one["target"], one["result"])
+            for one in records(closed, "audit.files.jsonl")] == [
+        ("operator operator", "Files/Rename", "/hosts/web1/auth.log -> /hosts/web1/old\nname",
+         "done"),
+        ("operator operator", "Files/Remove", "/hosts/web1/old\nname", "done"),
+        ("operator operator", "Files/Remove", "/hosts/web1", "done")]
+
+
 def get(connection: http.client.HTTPConnection, path: str) -> tuple[int, str]:
     connection.request("GET", path)
     answer = connection.getresponse()
