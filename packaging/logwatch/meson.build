@@ -1,0 +1,2 @@
+install_data('http.conf', 'postgresql.conf',
+  install_dir: get_option('datadir') / 'logwatch' / 'dist.conf' / 'logfiles')
