@@ -41,8 +41,9 @@ void GroupAllSubcommands(CLI::App& app) {
                     "grep", "rm", "mv", "mkdir"});
   GroupSubcommands(app, "the rules of directories",
                    {"trash", "quota", "retain", "seal", "rotate", "expire", "compress", "archive"});
-  GroupSubcommands(app, "this machine's mounts",
-                   {"mounts", "mount-stats", "abort", "mount-restart", "umount", "spool"});
+  GroupSubcommands(
+      app, "this machine's mounts",
+      {"mounts", "mount-stats", "abort", "mount-restart", "umount", "spool", "copy-journal"});
   GroupSubcommands(app, "clusters", {"console", "join", "admin", "cluster", "cluster-name"});
   CLI::App& admin = *app.get_subcommand("admin");
   GroupSubcommands(
@@ -95,6 +96,7 @@ int CliMain(int argc, char** argv) {
   cli::AddCompressVerb(program.app(), context);
   cli::AddMountVerbs(program.app(), context);
   cli::AddSpoolVerbs(program.app(), context);
+  cli::AddJournalVerb(program.app(), context);
   cli::AddConsoleVerb(program.app(), context);
   cli::AddJoinVerb(program.app(), context);
   cli::AddAdminVerbs(program.app(), context);

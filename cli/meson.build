@@ -49,6 +49,8 @@ cli_files_sources = files(
   'files/gap_warnings.cc',
   'files/grep.cc',
   'files/grep_verb.cc',
+  'files/journal_export.cc',
+  'files/journal_verb.cc',
   'files/line_printer.cc',
   'files/list_verbs.cc',
   'files/listing.cc',

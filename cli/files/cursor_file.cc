@@ -16,7 +16,6 @@
 #include "absl/strings/str_split.h"
 #include "cli/support/format.h"
 #include "cli/support/local_io.h"
-#include "client/follow/follow_cursor.h"
 #include "common/str_cat.h"
 
 namespace appendfs::cli {
@@ -45,7 +44,7 @@ absl::StatusOr<UniqueFd> OpenAndLock(const std::string& path) {
     if (flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
       if (errno != EWOULDBLOCK) return CursorFileError(path, "lock");
       return MakeError(v1::NOT_PERMITTED, StrCat("cursor file ", PrintableName(path),
-                                                 " is in use: stop the other 'appendfs tail'"));
+                                                 " is in use: stop the other command"));
     }
     // The previous holder may have replaced the file in the meantime.
     if (stat(path.c_str(), &named) == 0 && named.st_ino == opened.st_ino) return fd;
@@ -54,17 +53,17 @@ absl::StatusOr<UniqueFd> OpenAndLock(const std::string& path) {
 
 }  // namespace
 
-absl::StatusOr<CursorFile> CursorFile::Open(std::string path) {
+absl::StatusOr<CursorFile> CursorFile::Open(std::string path, Check check) {
   APPENDFS_ASSIGN_OR_RETURN(UniqueFd fd, OpenAndLock(path));
   // Replace must not take the place of a symlink.
   std::error_code error;
   const std::filesystem::path target = std::filesystem::canonical(path, error);
   CursorFile file(error ? std::move(path) : target.string(), std::move(fd));
-  APPENDFS_RETURN_IF_ERROR(file.Load());
+  APPENDFS_RETURN_IF_ERROR(file.Load(check));
   return file;
 }
 
-absl::Status CursorFile::Load() {
+absl::Status CursorFile::Load(Check check) {
   std::string text;
   while (true) {
     APPENDFS_ASSIGN_OR_RETURN(const std::string more, ReadSome(fd_->get(), 1 << 20, path_));
@@ -77,7 +76,7 @@ absl::Status CursorFile::Load() {
   const std::vector<absl::string_view> lines = absl::StrSplit(text, '\n', absl::SkipEmpty());
   absl::Status why;
   for (auto line = lines.rbegin(); line != lines.rend(); ++line) {
-    why = FollowCursor::Parse(FromAbsl(*line)).status();
+    why = check(FromAbsl(*line));
     if (!why.ok()) continue;
     cursor_ = std::string(*line);
     break;

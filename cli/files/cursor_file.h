@@ -2,18 +2,21 @@
 
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "common/os/unique_fd.h"
 #include "common/status.h"
 
 namespace appendfs::cli {
 
-// The local file of `tail --cursor`. Each cursor is appended as a line, so that the file may be on
-// a mount, where replacing it at every save would fill the trash. Locked while this object exists.
+// The local file of `tail --cursor` or `copy-journal`. Each cursor is appended as a line, so that
+// the file may be on a mount, where replacing it at every save would fill the trash. Locked while
+// this object exists.
 class CursorFile {
  public:
-  // Creates the file if it is missing. Returns INVALID if it has bytes but no cursor.
-  static absl::StatusOr<CursorFile> Open(std::string path);
+  // Creates the file if it is missing. Returns INVALID if it has lines, and `check` accepts none.
+  using Check = absl::Status (*)(std::string_view cursor);
+  static absl::StatusOr<CursorFile> Open(std::string path, Check check);
 
   // Returns the last cursor, or an empty string.
   const std::string& cursor() const { return cursor_; }
@@ -24,7 +27,7 @@ class CursorFile {
   CursorFile(std::string path, UniqueFd fd)
       : path_(std::move(path)), fd_(std::make_unique<UniqueFd>(std::move(fd))) {}
 
-  absl::Status Load();
+  absl::Status Load(Check check);
   absl::Status Replace(const std::string& line);
 
   std::string path_;

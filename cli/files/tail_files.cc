@@ -19,6 +19,7 @@
 #include "cli/support/format.h"
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
+#include "client/follow/follow_cursor.h"
 #include "client/search/line_matcher.h"
 #include "common/escape.h"
 #include "common/interruption.h"
@@ -246,7 +247,8 @@ FollowOptions TailRun::MakeFollowOptions() {
 
 absl::Status TailRun::Start(const std::vector<std::string>& paths) {
   if (!options_.cursor_file.empty()) {
-    APPENDFS_ASSIGN_OR_RETURN(CursorFile file, CursorFile::Open(options_.cursor_file));
+    const auto check = [](std::string_view text) { return FollowCursor::Parse(text).status(); };
+    APPENDFS_ASSIGN_OR_RETURN(CursorFile file, CursorFile::Open(options_.cursor_file, check));
     cursor_.emplace(std::move(file), STDOUT_FILENO);
   }
   APPENDFS_ASSIGN_OR_RETURN(auto targets, ToFollowTargets(paths));

@@ -113,6 +113,8 @@ std::vector<std::string> WithContextAsOption(std::vector<std::string> arguments,
 
 // Adds the subcommands `rm`, `mv` and `mkdir`.
 void AddNameVerbs(CLI::App& app, Context& context);
+// Adds `copy-journal`.
+void AddJournalVerb(CLI::App& app, Context& context);
 
 struct RemoveOptions {
   bool recursive = false;

@@ -3,7 +3,8 @@ paths = configuration_data({
   'sbindir': get_option('prefix') / get_option('sbindir'),
   'bindir': get_option('prefix') / get_option('bindir'),
 })
-foreach unit : ['appendfs-master.service', 'appendfs-chunkserver.service', 'appendfs-mount@.service']
+foreach unit : ['appendfs-master.service', 'appendfs-chunkserver.service', 'appendfs-mount@.service',
+                'appendfs-journal@.service']
   configure_file(input: unit + '.in', output: unit, configuration: paths,
     install_dir: 'lib/systemd/system')
 endforeach

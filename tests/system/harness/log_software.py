@@ -34,20 +34,6 @@ class Says {
 
 # Unpacked by ./dev setup: it cannot be installed beside rsyslog.
 SYSLOG_NG = Path("/usr/local/lib/appendfs-dev/syslog-ng-core/usr")
-JOURNALD = Path("/lib/systemd/systemd-journald")
-# Runs journald in a mount namespace, so that the machine's journal is left alone.
-OWN_JOURNAL = """
-set -e
-mount --make-rprivate /
-mount -t tmpfs tmpfs /run
-mkdir -p /run/systemd /run/log/journal
-setpriv --pdeathsig KILL {journald} &
-for i in $(seq 300); do [ -S /run/systemd/journal/stdout ] && break; sleep 0.1; done
-systemd-cat sh -c 'for i in $(seq 0 99); do echo line number $i; done'
-timeout 5 bash {script} || true
-systemd-cat echo line number 100
-exec setpriv --pdeathsig KILL bash {script}
-"""
 
 
 def python_logger(tmp_path: Path, mount: Path) -> Path:

@@ -75,6 +75,7 @@ EXCLUDED = {
         "cluster env", "cluster kill", "cluster start", "cluster status", "cluster stop"],
     "asks only the kernel or a local spool": ["abort", "mounts", "spool cat", "spool drop",
                                               "spool ls"],
+    "only appends to a file on a mount": ["copy-journal"],
 }
 WITH_OWN_TEST: set[str] = set()
 

@@ -79,8 +79,8 @@ CASES: dict[str, dict[str, str]] = {
 }
 # These reach no file through the cluster, so the permissions of local files and sockets apply.
 LOCAL = {
-    "abort", "cluster", "cluster-name", "join", "mount-restart", "mount-stats", "mounts", "spool",
-    "umount",
+    "abort", "cluster", "cluster-name", "copy-journal", "join", "mount-restart", "mount-stats",
+    "mounts", "spool", "umount",
 }
 TESTED_ELSEWHERE = {"console"}  # by test_file_modes_apply_to_the_local_user
 

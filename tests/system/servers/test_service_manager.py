@@ -95,7 +95,8 @@ def test_units_are_what_systemd_takes(unit):
 
 def test_units_and_their_directories_are_installed():
     assert {unit.name for unit in UNITS} == {
-        "appendfs-master.service", "appendfs-chunkserver.service", "appendfs-mount@.service"
+        "appendfs-master.service", "appendfs-chunkserver.service", "appendfs-mount@.service",
+        "appendfs-journal@.service",
     }
     for unit in UNITS:
         text = unit.read_text(encoding="utf-8")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from harness.here import Here
-from harness.log_software import JOURNALD, OWN_JOURNAL, SYSLOG_NG, rsyslogd, send, syslog_ng
+from harness.log_software import SYSLOG_NG, rsyslogd, send, syslog_ng
 from harness.logger_mount import logger_mount
 from harness.logs import append, opened, rotate, write_synced
 from software.numbered import complete, line, lines, numbers
@@ -150,24 +150,3 @@ def test_shell_redirections_of_two_hosts(here, tmp_path):
     assert [process.wait(60) for process in started] == [0] * 20
     written = (here.m2 / "jobs.log").read_text().splitlines()
     assert sorted(written) == ["backup done"] * 20 + ["line of a job"] * 200
-
-
-@pytest.mark.slow
-@pytest.mark.skipif(
-    not JOURNALD.exists(), reason="systemd-cat needs journald, which is not installed"
-)
-def test_systemd_cat_through_a_journal(here, tmp_path):
-    """What sends it on is restarted, and goes on where it was."""
-    sent = tmp_path / "sent"
-    places = {"/mnt/logs": here.m, "/var/lib/journal-sent": sent, "sleep 5": "sleep 0.2"}
-    script = write_recipe(tmp_path, "journal.sh", places)
-    own = OWN_JOURNAL.format(journald=JOURNALD, script=script)
-    said = tmp_path / "said"
-    with open(said, "wb") as output, daemon(
-        "unshare", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child", "bash", "-c", own,
-        stdout=output, stderr=output, stop_signal=signal.SIGKILL,
-    ):
-        try:
-            wait_until(lambda: complete((here.m2 / "journal.log").read_text(), 101))
-        except AssertionError as error:
-            raise AssertionError(said.read_text()) from error

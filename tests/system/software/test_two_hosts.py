@@ -15,7 +15,7 @@ import pytest
 from cluster import APPENDFS, STAGE, environment
 from harness.here import Here
 from harness.log_software import (
-    JAVA_SAYS, JOURNALD, OWN_JOURNAL, SYSLOG_NG, apache, python_logger, rsyslogd, send, syslog_ng,
+    JAVA_SAYS, SYSLOG_NG, apache, python_logger, rsyslogd, send, syslog_ng,
 )
 from harness.logs import contents, rotate
 from software.nginx import load, nginx
@@ -160,23 +160,6 @@ def test_apache(here: Here, hosts: list[Host]) -> None:
         ports = [stack.enter_context(apache(host, host.work))[1] for host in hosts]
         share_log(here, hosts, "httpd.log", r'127\.0\.0\.1 - - \S+ \S+ "GET /a \S+" \d+ \d+',
                   lambda host, _: load(ports[host.number], BURST, "a"))
-
-
-@pytest.mark.slow
-@pytest.mark.skipif(not JOURNALD.exists(), reason="journald is not installed")
-def test_journal(here: Here, hosts: list[Host]) -> None:
-    with contextlib.ExitStack() as stack:
-        for host in hosts:
-            places = {"/mnt/logs": host.m, "/var/lib/journal-sent": host.work / "sent",
-                      "sleep 5": "sleep 0.2"}
-            script = write_recipe(host.work, "journal.sh", places)
-            stack.enter_context(daemon(
-                "unshare", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child", "bash",
-                "-c", OWN_JOURNAL.format(journald=JOURNALD, script=script),
-                stop_signal=signal.SIGKILL,
-            ))
-        wait_until(lambda: sorted(numbers((here.m / "journal.log").read_text()))
-                   == sorted(2 * list(range(101))))
 
 
 @pytest.mark.parametrize("name", ["svlogd.sh", "multilog.sh"])
