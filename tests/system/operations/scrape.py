@@ -2,7 +2,10 @@
 
 import http.client
 import re
+from pathlib import Path
 
+# Unpacked by ./dev setup: installed, it would run as a service.
+PROMETHEUS = Path("/usr/local/lib/appendfs-dev/prometheus/usr/bin")
 SAMPLE = re.compile(r"^([a-zA-Z_:][a-zA-Z0-9_:]*)(?:\{(.*)\})? (\S+)$")
 LABEL = re.compile(r'([a-zA-Z_][a-zA-Z0-9_]*)="((?:[^"\\]|\\.)*)"')
 

@@ -6,12 +6,10 @@ from pathlib import Path
 
 import pytest
 
-from operations.scrape import get
+from operations.scrape import PROMETHEUS, get
 from ports import free_port
 from tools import daemon, run, wait_until
 
-# Unpacked by ./dev setup: installed, it would run as a service.
-PROMETHEUS = Path("/usr/local/lib/appendfs-dev/prometheus/usr/bin")
 RULES = Path(__file__).resolve().parents[3] / "packaging" / "prometheus" / "appendfs.rules.yaml"
 
 pytestmark = pytest.mark.skipif(

@@ -1,5 +1,6 @@
 """The recipes of docs/search.md, on hosts that have a directory each."""
 
+import json
 import os
 import signal
 import subprocess
@@ -12,7 +13,8 @@ from cluster import STAGE, Cluster, environment
 from harness.fleet import AS_SERVICE, SERVICE, Fleet, service_path
 from harness.joined_host import JoinedHost
 from harness.logs import rotate
-from software.recipes import recipe
+from operations.scrape import PROMETHEUS
+from software.recipes import blocks, recipe, write_recipe
 from tools import bash, daemon, run, wait_until
 
 PATH = f"{STAGE}/bin:{os.environ['PATH']}"
@@ -66,6 +68,34 @@ def test_alert(cluster: Cluster, operator: dict[str, str], tmp_path: Path) -> No
         finally:
             os.killpg(shell.pid, signal.SIGTERM)
     assert set(alerts.read_text().splitlines()) == {"/hosts/web1/kernel.log:out of memory"}
+
+
+def test_counts_for_prometheus(operator: dict[str, str], tmp_path: Path) -> None:
+    script = recipe("count-errors.sh", {"/var/lib/prometheus/node-exporter": tmp_path})
+    counts = tmp_path / "log_errors.prom"
+    for word, count in ("FATAL", 0), ("ERROR", 1):
+        bash(script.replace("ERROR", word), env=operator)
+        expected = "".join(f'log_errors{{host="web{host}"}} {count}\n' for host in (1, 2))
+        assert counts.read_text() == expected
+    failed = bash(script.replace("/hosts", "/missing"), env=operator, check=False)
+    assert failed.returncode != 0 and counts.read_text() == expected
+    assert "count-errors.timer" in blocks()["count-errors-timer.sh"]  # the stock host runs it
+
+
+@pytest.mark.skipif(not PROMETHEUS.exists(), reason="Prometheus is not unpacked: run ./dev setup")
+def test_rules_for_the_counts(tmp_path: Path) -> None:
+    rules = write_recipe(tmp_path, "count-errors.rules.yaml", {})
+    series = {'log_errors{host="web1"}': "101x3", 'log_errors{host="web2"}': "100x3",
+              'node_textfile_mtime_seconds{file="/a/log_errors.prom"}': "0x20"}
+    firing = {2: 'alertname="ManyErrors",host="web1"', 15: 'alertname="ErrorsAreNotCounted"'}
+    (tmp_path / "case.yaml").write_text(json.dumps({"rule_files": [str(rules)], "tests": [{
+        "interval": "1m",
+        "input_series": [{"series": name, "values": values} for name, values in series.items()],
+        "promql_expr_test": [
+            {"expr": "count by (alertname, host) (ALERTS)", "eval_time": f"{minute}m",
+             "exp_samples": [{"labels": f"{{{labels}}}", "value": 1}]}
+            for minute, labels in firing.items()]}]}))
+    run(PROMETHEUS / "promtool", "test", "rules", tmp_path / "case.yaml")
 
 
 def test_developer(cluster: Cluster, operator: dict[str, str], tmp_path: Path) -> None:
