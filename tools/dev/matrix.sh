@@ -14,6 +14,7 @@ matrix_faults() {
 
 STOCK_PACKAGES=(
   systemd-sysv dbus cron logrotate fuse3 curl bsdutils nginx rsyslog postgresql exim4
+  fail2ban python3-pyinotify logwatch logcheck jq
 )
 
 # Installs a Debian host with services as they are packaged. The packages stay in its cache, so that

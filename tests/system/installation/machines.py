@@ -49,10 +49,17 @@ class Machine:
         run("cp", "--archive", "--one-file-system", image, self.root)
         shutil.copy(self._directory / "base/etc/hosts", self.root / "etc/hosts")
         (self.root / "etc/hostname").write_text(self.name + "\n")
+        for files in "logtail", "logwatch":
+            shutil.copytree(STAGE / "share" / files, self.root / "usr/share" / files,
+                            dirs_exist_ok=True)
+        shutil.copy(self._directory / "units/lib/systemd/system/appendfs-journal@.service",
+                    self.root / "usr/lib/systemd/system")
         for program in "bin/appendfs", "sbin/mount.appendfs":
             shutil.copy(STAGE / program, self.root / "usr" / program)
             for library in re.findall(r"=> (/\S+)", run("ldd", STAGE / program).stdout):
-                if not os.path.lexists(f"{self.root}{library}"):
+                # Like the packages, the programs get Debian's libgcc_s and not the compiler's.
+                if library.startswith(("/lib/", "/usr/lib/")) and not os.path.lexists(
+                        f"{self.root}{library}"):
                     shutil.copy(library, f"{self.root}{library}")
 
     def boot(self) -> None:
