@@ -123,6 +123,7 @@ class Peer:
     @contextlib.contextmanager
     def _running(self) -> Iterator[int]:
         with daemon("victoria-logs", f"-httpListenAddr={self._address}", "-retentionPeriod=30d",
+                    "-search.maxQueryDuration=10m",  # a cold scan of 5 GB exceeds the default
                     f"-storageDataPath={self._data}", stderr=subprocess.DEVNULL) as server:
             wait_until(lambda: run("curl", "-sf", f"{self._address}/health"))
             yield server.pid
