@@ -43,8 +43,9 @@ absl::StatusOr<UniqueFd> OpenAndLock(const std::string& path) {
       return NotACursorFile(path, "not a regular file with cursors");
     if (flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
       if (errno != EWOULDBLOCK) return CursorFileError(path, "lock");
-      return MakeError(v1::NOT_PERMITTED, StrCat("cursor file ", PrintableName(path),
-                                                 " is in use: stop the other command"));
+      return MakeError(v1::NOT_PERMITTED,
+                       StrCat("cursor file ", PrintableName(path),
+                              " is in use: stop the other 'appendfs' that has it"));
     }
     // The previous holder may have replaced the file in the meantime.
     if (stat(path.c_str(), &named) == 0 && named.st_ino == opened.st_ino) return fd;

@@ -1,4 +1,4 @@
-"""`appendfs copy-journal` with a real journald, on a host of the README's fleet.
+"""`appendfs copy-journal` with a real journald, on a host of the fleet of README.md.
 
 tests/system/runbooks/test_stock_host.py runs its unit under systemd.
 """
@@ -8,6 +8,7 @@ import re
 import socket
 import struct
 import subprocess
+import time
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,7 +18,7 @@ import pytest
 from cluster import APPENDFS, PATIENCE, STAGE, environment
 from harness.fleet import readme_fleet
 from harness.guests import invite
-from harness.logger_mount import LoggerMount
+from harness.logger_mount import LoggerMount, logger_mount
 from software.recipes import blocks
 from tools import DIES_WITH_US, daemon, run, wait_until
 
@@ -25,7 +26,7 @@ from tools import DIES_WITH_US, daemon, run, wait_until
 JOURNALD = r"""
 for place in /run /var/log /etc/systemd; do mount -t tmpfs empty $place; done
 mount --bind "$0" /etc/machine-id
-printf '[Journal]\nStorage=volatile\nReadKMsg=no\nAudit=no\nForwardToWall=no\nRateLimitBurst=0\n' \
+printf '[Journal]\nReadKMsg=no\nAudit=no\nForwardToWall=no\nRateLimitBurst=0\n' \
   >/etc/systemd/journald.conf
 exec /lib/systemd/systemd-journald
 """
@@ -83,7 +84,8 @@ def test_every_message_is_copied_as_text_that_only_operators_read(journal: Journ
         assert journal.await_copied("the end") == [
             r"err 10%\x0dupload FAILED", r"err caf\xe9 \x1b[2J", "err trace:\n\t2026- forged",
             "err ", f"info {long}", "info the end \u2713"]
-    invite(cluster, "developer", "--directory", "/hosts", "--rights", "read", "--read-as", "65534:4")
+    invite(cluster, "developer", "--directory", "/hosts", "--rights", "read",
+           "--read-as", "65534:4")
     found = run(APPENDFS, "grep", "-r", "FAILED", "/", check=False,
                 env=environment(APPENDFS_MASTER=cluster.master, **cluster.identity("developer")))
     assert (found.returncode, found.stdout) == (2, ""), found.stderr
@@ -133,6 +135,48 @@ def test_message_after_a_dropped_cursor_is_copied_with_a_warning(journal: Journa
     with journal.copying() as copy:
         assert journal.await_copied("second") == ["info first", "info second"]
     assert b"has dropped the last copied message" in copy.communicate()[1]
+
+
+def test_new_boot_is_copied_although_its_clock_is_behind(journal: Journal) -> None:
+    ahead = int((time.time() + 3600) * 1e6)
+    journal.cursor.write_text(f"s={uuid.uuid4().hex};i=5;b={uuid.uuid4().hex};m=5;t={ahead:x};x=1")
+    journal.say(b"booted")
+    with journal.copying():
+        assert journal.await_copied("booted") == ["info booted"]
+
+
+def test_removed_log_returns(journal: Journal) -> None:
+    journal.say(b"first")
+    with journal.copying():
+        journal.await_copied("first")
+        wait_until(journal.cursor.read_text)
+        journal.host.cluster.cli("rm", LOG)
+
+        def is_back() -> object:
+            journal.say(b"later")
+            return journal.host.cluster.cli("grep", "later", LOG)
+
+        wait_until(is_back)
+
+
+@pytest.mark.slow
+def test_copy_continues_when_the_journal_becomes_persistent(journal: Journal) -> None:
+    journal.say(b"first")
+    with journal.copying() as copy:
+        journal.await_copied("first")
+        run(*journal.enter, "sh", "-ec", "mkdir /var/log/journal; journalctl --flush")
+        journal.say(b"second")
+        assert journal.await_copied("second") == ["info first", "info second"]
+    assert copy.communicate() == (None, b"")
+
+
+def test_host_whose_users_share_an_owner_is_refused(journal: Journal) -> None:
+    cluster = journal.host.cluster
+    cluster.cli("mkdir", "/shared")
+    invite(cluster, "old", "--directory", "/shared", "--rights", "append", "--owner", "33:33")
+    with logger_mount(cluster, "old", identity="old") as old:
+        done = run(APPENDFS, "copy-journal", old.point / "journal.log", journal.cursor, check=False)
+    assert done.returncode == 4 and "--owner" in done.stderr, done
 
 
 def test_local_log_and_damaged_cursor_are_refused(journal: Journal, tmp_path: Path) -> None:

@@ -1,7 +1,6 @@
 """syslogds: what they are sent reaches the mount, and what they follow is read once."""
 
 import os
-import signal
 import subprocess
 from pathlib import Path
 
@@ -13,7 +12,7 @@ from harness.logger_mount import logger_mount
 from harness.logs import append, opened, rotate, write_synced
 from software.numbered import complete, line, lines, numbers
 from software.recipes import write_recipe
-from tools import daemon, run, wait_until
+from tools import run, wait_until
 
 
 def wait_complete(path, count):
