@@ -211,10 +211,12 @@ def test_last_bind_mount_covers_the_spool_of_an_earlier_mount(
 def test_wait_covers_a_lazily_unmounted_daemon(make_host: MakeHost) -> None:
     host = make_host("web")
     with Program(host.point, 0) as service:
-        service.call("write", service.call("open", "log", APPEND), b"half a line")
+        log = service.call("open", "log", APPEND)
         run("umount", "-l", host.point)
         assert host.try_mount(f"spool={host.spool}2,connect_timeout=60s") == ""
         assert umount(host, *WAIT)[0] == IN_DOUBT
+        # Not earlier: after a second the spool has this text, and the verdict is another.
+        service.call("write", log, b"half a line")
     wait_until(lambda: host.cluster.cli("cat", "/log").stdout == "half a line")
 
 
