@@ -1,8 +1,11 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
+#include <string>
 #include <string_view>
 
+#include "absl/time/time.h"
 #include "common/ids.h"
 #include "common/status.h"
 #include "proto/types.pb.h"
@@ -31,6 +34,12 @@ inline bool HasRotationStamp(std::string_view name) {
          std::equal(
              kRotationStampShape.rbegin(), kRotationStampShape.rend(), name.rbegin(),
              [](char shape, char c) { return shape == '0' ? c >= '0' && c <= '9' : c == shape; });
+}
+
+// Returns the name that a rotation in `second`, counted from the epoch, gives to the file `name`.
+inline std::string WithRotationStamp(std::string_view name, uint64_t second) {
+  const absl::Time time = absl::FromUnixSeconds(static_cast<int64_t>(second));
+  return std::string(name) + absl::FormatTime(".%Y%m%dT%H%M%SZ", time, absl::UTCTimeZone());
 }
 
 inline std::string_view WithoutRotationStamp(std::string_view name) {

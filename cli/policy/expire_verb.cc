@@ -291,9 +291,9 @@ void AddExpireVerb(CLI::App& app, Context& context) {
                                  },
                                  arguments->changes());
                            });
-  context.ChangesPath(
-      verb->add_option("DIR", arguments->path,
-                       "Directory; without options, show its rule. Without DIR, list all rules"));
+  context.ChangesPath(verb->add_option("DIR", arguments->path,
+                                       "Directory, or a pattern such as '/hosts/*/auth'; without "
+                                       "options, show its rule. Without DIR, list all rules"));
   CLI::Option* const after =
       verb->add_option("--after", arguments->after,
                        "Remove files this long after their last append, such as 30d, or off");

@@ -238,10 +238,10 @@ void AddRotateVerb(CLI::App& app, Context& context) {
                     // A dry run lists logs whatever the modes of their directories are.
                     arguments->changes_rule() || arguments->now || arguments->dry_run);
               });
-  context.ChangesPath(verb->add_option(
-      "PATH", arguments->path,
-      "Directory, or a file with --now; without options, show its rule. Without PATH, "
-      "list all rules"));
+  context.ChangesPath(verb->add_option("PATH", arguments->path,
+                                       "Directory, a pattern such as '/hosts/*/auth', or a file "
+                                       "with --now; without options, show its rule. Without PATH, "
+                                       "list all rules"));
   CLI::Option* const every = verb->add_option(
       "--every", arguments->every,
       "Rotate once in each period of this length, aligned to UTC, such as 1d, or off");

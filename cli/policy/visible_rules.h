@@ -6,6 +6,7 @@
 #include "cli/support/access.h"
 #include "cli/support/context.h"
 #include "cli/support/paths.h"
+#include "common/rule_pattern.h"
 
 namespace appendfs::cli {
 
@@ -19,7 +20,9 @@ absl::Status KeepVisibleRules(const Context& context, Rules& rules) {
   APPENDFS_ASSIGN_OR_RETURN(const std::unique_ptr<Client> client, context.Connect());
   Rules visible;
   for (auto& rule : rules) {
-    const absl::Status found = FollowWithoutSize(*client, rule.path()).status();
+    const auto pattern = ParseRulePattern(rule.path());
+    const absl::Status found =
+        FollowWithoutSize(*client, pattern ? pattern->top : rule.path()).status();
     if (IsTransient(found)) return found;
     if (found.ok()) *visible.Add() = std::move(rule);
   }

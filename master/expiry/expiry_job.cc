@@ -42,9 +42,12 @@ class ExpiryJob::Task final : public RuleTask {
                       SizeLimitUnderQuota(policy.expiry().above_bytes(), policy.max_bytes()));
     grown_ += policy.used_bytes() - std::min(policy.used_bytes(), used_);
     used_ = policy.used_bytes();
+    has_usage_ = policy.used_files() != 0;
   }
   // The usage of a quota includes the trash and nested rules, so it is only an upper bound.
   Excess excess() const override {
+    // Nothing is charged to a pattern, so only a scan can tell.
+    if (limit_ != 0 && !has_usage_) return left_ == 0 ? Excess::kPossible : Excess::kLikely;
     if (limit_ == 0 || used_ <= limit_) return Excess::kNone;
     return is_waiting_ || grown_ > limit_ - std::min(limit_, left_) ? Excess::kLikely
                                                                     : Excess::kPossible;
@@ -167,8 +170,9 @@ class ExpiryJob::Task final : public RuleTask {
   ExpiryClock clock_;
   uint64_t limit_ = 0, used_ = 0;  // bytes, from the latest policy
   uint64_t left_ = 0, grown_ = 0;  // the bytes that the last scan kept, and those added since
-  bool is_waiting_ = false;        // the last pass could not remove a file that it had chosen
-  bool has_more_ = false;          // more files were due than the last scan could hold
+  bool has_usage_ = false;
+  bool is_waiting_ = false;  // the last pass could not remove a file that it had chosen
+  bool has_more_ = false;    // more files were due than the last scan could hold
   std::optional<Pass> pass_;
 };
 

@@ -52,7 +52,8 @@ absl::Status ExpiryScan::AddIndexedDirectory(const v1::InodeRecord& directory) {
   return rotated_.AddDirectory(directory);
 }
 
-absl::StatusOr<bool> ExpiryScan::VisitDirectory(const v1::InodeRecord& directory) {
+absl::StatusOr<bool> ExpiryScan::VisitDirectory(const v1::InodeRecord& directory,
+                                                const v1::QuotaRecord& pattern) {
   ++visited_;
   APPENDFS_RETURN_IF_ERROR(AddIfEmptied(directory));
   const v1::ExpiryRule& rule = rule_.rule;
@@ -62,9 +63,10 @@ absl::StatusOr<bool> ExpiryScan::VisitDirectory(const v1::InodeRecord& directory
                               IsAgeExceeded(directory.arrived_ns(), rule, options_.time_ns),
                    .has_size = limits_size};
   APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(*tables_, directory));
-  if (policy.has_expiry() && below.directory != options_.lifted) {
-    below.has_age &= InheritsLimit(policy.expiry(), ExpiryLimit::kAge);
-    below.has_size &= InheritsLimit(policy.expiry(), ExpiryLimit::kSize);
+  for (const v1::QuotaRecord* const nearer : {&policy, &pattern}) {
+    if (!nearer->has_expiry() || InodeId(nearer->directory()) == options_.lifted) continue;
+    below.has_age &= InheritsLimit(nearer->expiry(), ExpiryLimit::kAge);
+    below.has_size &= InheritsLimit(nearer->expiry(), ExpiryLimit::kSize);
     if (!below.has_age && !below.has_size) return true;
   }
   if (limits_size && (!below.has_size || rule.each_bytes() != 0 ||

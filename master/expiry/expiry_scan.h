@@ -108,7 +108,8 @@ class ExpiryScan {
 
   absl::Status AddIndexedDirectory(const v1::InodeRecord& directory);
   // Returns true if the directory belongs to another scan.
-  absl::StatusOr<bool> VisitDirectory(const v1::InodeRecord& directory);
+  absl::StatusOr<bool> VisitDirectory(const v1::InodeRecord& directory,
+                                      const v1::QuotaRecord& pattern);
   absl::Status AddIfEmptied(const v1::InodeRecord& directory);
   absl::Status VisitFile(const v1::InodeRecord& directory, const std::string& name, InodeId inode);
   // Visits some of the oldest rotated files. Returns true if the others cannot be due.

@@ -1,6 +1,8 @@
 #include "master/expiry/rule_change.h"
 
+#include <map>
 #include <optional>
+#include <ranges>
 #include <string>
 #include <utility>
 #include <vector>
@@ -9,6 +11,7 @@
 #include "master/state/ops/trash_table.h"
 #include "master/state/paths.h"
 #include "master/state/reads.h"
+#include "master/state/rule_patterns.h"
 #include "master/tables/records.h"
 
 namespace appendfs {
@@ -47,16 +50,23 @@ absl::StatusOr<v1::ExpiryRule> ChangedRule(const std::optional<v1::ExpiryRule>& 
 absl::StatusOr<std::vector<DirectoryExpiry>> InheritedRules(const KeyValueReader& tables,
                                                             const v1::InodeRecord& directory,
                                                             const v1::SetExpiryOp& own) {
-  std::vector<DirectoryExpiry> rules;
-  const InodeId above(directory.attributes().parent());
-  for (const ExpiryLimit limit : {ExpiryLimit::kAge, ExpiryLimit::kSize}) {
-    if (InodeId(own.inode()) == kRootInode || (own.has_rule() && !InheritsLimit(own.rule(), limit)))
-      continue;
-    APPENDFS_ASSIGN_OR_RETURN(auto found, FindLimit(tables, above, limit));
-    if (found && (rules.empty() || rules.front().directory != found->rule.directory))
-      rules.push_back(std::move(found->rule));
+  const InodeId inode(directory.attributes().inode());
+  std::vector<InodeId> trees;
+  // The hosts may have rules of their own.
+  if (IsPattern(directory)) {
+    APPENDFS_ASSIGN_OR_RETURN(trees, AllMatches(tables, directory));
   }
-  return rules;
+  trees.push_back(inode);
+  std::map<InodeId, DirectoryExpiry> rules;
+  for (const ExpiryLimit limit : {ExpiryLimit::kAge, ExpiryLimit::kSize}) {
+    if (own.has_rule() && !InheritsLimit(own.rule(), limit)) continue;
+    for (const InodeId tree : trees) {
+      APPENDFS_ASSIGN_OR_RETURN(const auto found,
+                                FindLimit(tables, tree, limit, /*ignored=*/inode));
+      if (found) rules.emplace(found->rule.directory, found->rule);
+    }
+  }
+  return rules | std::views::values | std::ranges::to<std::vector>();
 }
 
 absl::Status AddPlan(const KeyValueReader& tables, const ExpiryPlan& plan,
@@ -82,13 +92,21 @@ absl::Status AddPlan(const KeyValueReader& tables, const ExpiryPlan& plan,
 }  // namespace
 
 absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
-    const std::shared_ptr<const KeyValueReader>& tables, const v1::SetExpiryRequest& request,
+    const std::shared_ptr<const KeyValueReader>& snapshot, v1::SetExpiryRequest request,
     ExpiryScan::Options options, const std::function<bool()>& is_cancelled) {
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePath(*tables, request.path()));
+  APPENDFS_ASSIGN_OR_RETURN(const RuleTarget target, ResolveRuleTarget(*snapshot, request.path()));
+  const std::shared_ptr<const KeyValueReader>& tables = target.tables;
+  const InodeId inode = target.owner;
+  // Each match of a pattern has the size limit to itself.
+  if (!target.pattern.empty() && request.above_bytes() != 0) {
+    request.set_each_bytes(request.above_bytes());
+    request.clear_above_bytes();
+  }
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(*tables, inode));
   APPENDFS_ASSIGN_OR_RETURN(const auto before, OwnExpiryRule(*tables, directory));
   ExpiryRuleChange change;
-  change.op.set_inode(inode.value());
+  change.op.set_inode(target.inode.value());
+  change.op.set_pattern(target.pattern);
   if (request.lift()) {
     if (!before) return MakeError(v1::NO_ENTRY, "the directory has no expiry rule of its own");
     options.lifted = inode;
@@ -96,8 +114,10 @@ absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
     APPENDFS_ASSIGN_OR_RETURN(*change.op.mutable_rule(), ChangedRule(before, request));
   }
   // Without its rule, the directory comes under those above, which may be stricter.
-  APPENDFS_ASSIGN_OR_RETURN(std::vector<DirectoryExpiry> rules,
-                            InheritedRules(*tables, directory, change.op));
+  std::vector<DirectoryExpiry> rules;
+  if (!HasLimits(change.op.rule())) {
+    APPENDFS_ASSIGN_OR_RETURN(rules, InheritedRules(*tables, directory, change.op));
+  }
   if (!request.lift()) {
     if (!request.exempt() && !HasLimits(change.op.rule()) && rules.empty())
       return MakeError(v1::INVALID,

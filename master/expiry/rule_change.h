@@ -19,7 +19,7 @@ struct ExpiryRuleChange {
 // Validates the request and scans the directory, which blocks until the scan is complete or
 // `is_cancelled` returns true. Errors: see SetExpiry in proto/expiry.proto.
 absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
-    const std::shared_ptr<const KeyValueReader>& tables, const v1::SetExpiryRequest& request,
+    const std::shared_ptr<const KeyValueReader>& snapshot, v1::SetExpiryRequest request,
     ExpiryScan::Options options, const std::function<bool()>& is_cancelled);
 
 // Fails if a quota of `max_bytes` would lower the directory's expiry limit so far that files are

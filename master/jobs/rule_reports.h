@@ -11,6 +11,7 @@
 #include "master/state/directory_policy.h"
 #include "master/state/paths.h"
 #include "master/state/reads.h"
+#include "master/state/rule_patterns.h"
 
 namespace appendfs {
 
@@ -46,8 +47,10 @@ absl::StatusOr<Response> DescribeRules(const KeyValueReader& tables, std::string
   if (path.empty()) {
     APPENDFS_ASSIGN_OR_RETURN(rules, AllRules<Rule>(tables));
   } else {
-    APPENDFS_ASSIGN_OR_RETURN(const InodeId directory, DirectoryAt(tables, path));
-    APPENDFS_ASSIGN_OR_RETURN(auto nearest, NearestRule<Rule>(tables, directory));
+    APPENDFS_ASSIGN_OR_RETURN(const RuleTarget target, ResolveRuleTarget(tables, path));
+    APPENDFS_ASSIGN_OR_RETURN(const InodeId directory,
+                              target.pattern.empty() ? DirectoryAt(tables, path) : target.owner);
+    APPENDFS_ASSIGN_OR_RETURN(auto nearest, NearestRule<Rule>(*target.tables, directory));
     if (nearest) rules.push_back(*std::move(nearest));
   }
   Response response;

@@ -56,10 +56,14 @@ RotationScan::RotationScan(std::shared_ptr<const KeyValueReader> tables, Directo
       walk_(*tables_, HasRotationLimits(rule_.rule) ? rule_.directory : InodeId(),
             /*on_indexed=*/nullptr, std::bind_front(&RotationScan::HasOwnRule, this)) {}
 
-absl::StatusOr<bool> RotationScan::HasOwnRule(const v1::InodeRecord& directory) const {
+absl::StatusOr<bool> RotationScan::HasOwnRule(const v1::InodeRecord& directory,
+                                              const v1::QuotaRecord& pattern) const {
   APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(*tables_, directory));
-  if (size_limit_bytes_ == 0) return policy.has_rotation();
-  return policy.has_expiry() && !InheritsLimit(policy.expiry(), ExpiryLimit::kSize);
+  const auto has_rule = [this](const v1::QuotaRecord& nearer) {
+    if (size_limit_bytes_ == 0) return nearer.has_rotation();
+    return nearer.has_expiry() && !InheritsLimit(nearer.expiry(), ExpiryLimit::kSize);
+  };
+  return has_rule(policy) || has_rule(pattern);
 }
 
 absl::StatusOr<bool> RotationScan::Step() {

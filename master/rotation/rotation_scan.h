@@ -71,7 +71,8 @@ class RotationScan {
     v1::Chunk tail;
   };
 
-  absl::StatusOr<bool> HasOwnRule(const v1::InodeRecord& directory) const;
+  absl::StatusOr<bool> HasOwnRule(const v1::InodeRecord& directory,
+                                  const v1::QuotaRecord& pattern) const;
   absl::Status VisitFile(const v1::InodeRecord& directory, const std::string& name, InodeId inode);
   absl::Status CheckGrowingLogs();
   // Adds the file to the plan if it is due, or else to the watched files.

@@ -5,6 +5,7 @@
 #include "common/executor.h"
 #include "common/lease/leases.h"
 #include "common/rpc/peer.h"
+#include "common/rule_pattern.h"
 #include "common/str_cat.h"
 #include "common/util/units.h"
 #include "master/base/events.h"
@@ -15,6 +16,7 @@
 #include "master/state/reads.h"
 #include "master/state/retention.h"
 #include "master/state/retention_list.h"
+#include "master/state/rule_patterns.h"
 #include "proto/retention.grpc.pb.h"
 
 namespace appendfs {
@@ -42,7 +44,12 @@ class RetentionService final : public v1::Retention::CallbackService {
         set.set_seal_after_seconds(request->seal_after_seconds());
       set.set_may_shorten(IsLocal(*context));
       const std::string& path = request->path();
-      Propose(std::move(op), path, &v1::MetaOp::mutable_set_retention, std::move(reply),
+      const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
+      const auto target = CheckLeaderLease(context_, ResolveRuleTarget(*tables, path));
+      if (!target.ok()) return std::move(reply)(target.status());
+      set.set_pattern(target->pattern);
+      const std::string directory(target->pattern.empty() ? path : ParseRulePattern(path)->top);
+      Propose(std::move(op), directory, &v1::MetaOp::mutable_set_retention, std::move(reply),
               [this, set, path, host = CallerOf(*context)](const v1::MetaResult&, InodeId directory,
                                                            auto reply) {
                 context_.events->Emit({"retention-changed", ClusterEvent::Level::kInfo,

@@ -20,6 +20,7 @@
 #include "master/state/names.h"
 #include "master/state/paths.h"
 #include "master/state/reads.h"
+#include "master/state/rule_patterns.h"
 #include "master/tables/records.h"
 #include "proto/rotation.grpc.pb.h"
 
@@ -97,12 +98,16 @@ class RotationService final : public v1::Rotation::CallbackService {
 
  private:
   absl::StatusOr<v1::SetRotationOp> PlanRule(const v1::SetRotationRequest& request) const {
-    const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
-    APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePath(*tables, request.path()));
+    const std::unique_ptr<KeyValueReader> snapshot = context_.log.Snapshot();
+    APPENDFS_ASSIGN_OR_RETURN(const RuleTarget target,
+                              ResolveRuleTarget(*snapshot, request.path()));
+    const KeyValueReader* const tables = target.tables.get();
+    const InodeId inode = target.owner;
     APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(*tables, inode));
     APPENDFS_ASSIGN_OR_RETURN(const auto before, OwnRotationRule(*tables, directory));
     v1::SetRotationOp op;
-    op.set_inode(inode.value());
+    op.set_inode(target.inode.value());
+    op.set_pattern(target.pattern);
     if (request.lift()) {
       if (!before) return MakeError(v1::NO_ENTRY, "the directory has no rotation rule of its own");
       return op;
@@ -116,9 +121,11 @@ class RotationService final : public v1::Rotation::CallbackService {
   }
 
   absl::StatusOr<v1::SetRotationResponse> Preview(const grpc::CallbackServerContext& call,
-                                                  const v1::SetRotationOp& op) const {
-    const std::shared_ptr<const KeyValueReader> tables = context_.log.Snapshot();
-    RotationScan scan(tables, {InodeId(op.inode()), op.rule()}, context_.rotation->ScanOptions());
+                                                  std::string_view path,
+                                                  const v1::RotationRule& rule) const {
+    const std::unique_ptr<KeyValueReader> tables = context_.log.Snapshot();
+    APPENDFS_ASSIGN_OR_RETURN(const RuleTarget target, ResolveRuleTarget(*tables, path));
+    RotationScan scan(target.tables, {target.owner, rule}, context_.rotation->ScanOptions());
     for (bool is_complete = false; !is_complete;) {
       if (call.IsCancelled()) return MakeError(v1::INTERRUPTED, "the caller cancelled the request");
       APPENDFS_ASSIGN_OR_RETURN(is_complete, scan.Step());
@@ -140,7 +147,7 @@ class RotationService final : public v1::Rotation::CallbackService {
            Reply<v1::SetRotationResponse> reply) {
     const absl::StatusOr<v1::SetRotationOp> change = CheckLeaderLease(context_, PlanRule(request));
     if (!change.ok()) return std::move(reply)(change.status());
-    if (request.dry_run()) return std::move(reply)(Preview(call, *change));
+    if (request.dry_run()) return std::move(reply)(Preview(call, request.path(), change->rule()));
     v1::SetRotationResponse response;
     response.set_applied(true);
     v1::MetaOp op;

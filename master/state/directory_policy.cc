@@ -9,6 +9,7 @@
 #include "master/state/last_restore.h"
 #include "master/state/paths.h"
 #include "master/state/quotas.h"
+#include "master/state/rule_patterns.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -18,7 +19,8 @@ namespace {
 bool IsEmptyPolicy(const v1::QuotaRecord& rules) {
   return rules.only_rules() && rules.keep_seconds() == 0 && rules.seal_after_seconds() == 0 &&
          !rules.has_compression() && !rules.exported() && !rules.host_directory() &&
-         !rules.has_expiry() && !rules.has_archive() && !rules.has_rotation();
+         !rules.has_expiry() && !rules.has_archive() && !rules.has_rotation() &&
+         rules.patterns().empty();
 }
 
 template <class Rule>
@@ -93,20 +95,20 @@ absl::Status ChangePolicy(KeyValueTransaction& tables, InodeId directory,
   }
   change(rules);
   const bool ends = IsEmptyPolicy(rules);
-  if (quota == 0) {
-    if (ends) return absl::OkStatus();
+  if (quota == 0 && !ends) {
     APPENDFS_ASSIGN_OR_RETURN(quota, TakeNumbers(tables, layout::kNextInodeKey, 1));
     inode.set_own_quota(quota);
     PutInode(tables, inode);
     ScheduleCount(tables, inode);
   }
-  PutRecord(tables, Table::kQuotas, layout::QuotaKey(quota), rules);
-  if (!ends) return absl::OkStatus();
-  APPENDFS_RETURN_IF_ERROR(RetireQuota(tables, quota));
-  inode.clear_own_quota();
-  PutInode(tables, inode);
-  ScheduleCount(tables, inode);
-  return absl::OkStatus();
+  if (quota != 0) PutRecord(tables, Table::kQuotas, layout::QuotaKey(quota), rules);
+  if (quota != 0 && ends) {
+    APPENDFS_RETURN_IF_ERROR(RetireQuota(tables, quota));
+    inode.clear_own_quota();
+    PutInode(tables, inode);
+    ScheduleCount(tables, inode);
+  }
+  return IsPattern(inode) ? UpdatePatternList(tables, inode) : absl::OkStatus();
 }
 
 absl::StatusOr<v1::QuotaRecord> OwnPolicyOf(const KeyValueReader& tables,
@@ -166,13 +168,14 @@ absl::StatusOr<std::optional<Rule>> OwnRule(const KeyValueReader& tables,
 template <class Rule>
 absl::StatusOr<std::optional<DirectoryRule<Rule>>> NearestRule(const KeyValueReader& tables,
                                                                InodeId directory) {
-  while (true) {
-    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
-    APPENDFS_ASSIGN_OR_RETURN(std::optional<Rule> rule, OwnRule<Rule>(tables, record));
-    if (rule) return std::optional(DirectoryRule<Rule>{directory, *std::move(rule)});
-    if (directory == kRootInode) return std::nullopt;
-    directory = InodeId(record.attributes().parent());
+  APPENDFS_ASSIGN_OR_RETURN(const auto sources, RuleSources(tables, directory));
+  for (const v1::InodeRecord& source : sources) {
+    APPENDFS_ASSIGN_OR_RETURN(std::optional<Rule> rule, OwnRule<Rule>(tables, source));
+    if (rule)
+      return std::optional(
+          DirectoryRule<Rule>{InodeId(source.attributes().inode()), *std::move(rule)});
   }
+  return std::nullopt;
 }
 
 template <class Rule>
@@ -205,6 +208,7 @@ absl::StatusOr<bool> IsUnder(const KeyValueReader& tables, InodeId inode, InodeI
 absl::StatusOr<bool> IsCounting(const KeyValueReader& tables, InodeId directory) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
   if (record.own_quota() == 0) return false;
+  if (IsPattern(record)) return IsCounting(tables, InodeId(record.attributes().parent()));
   // Nested quotas may have directories left to count too.
   for (uint64_t from = 0;;) {
     APPENDFS_ASSIGN_OR_RETURN(const std::optional<uint64_t> quota, NextCounting(tables, from));

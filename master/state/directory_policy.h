@@ -52,8 +52,7 @@ absl::StatusOr<std::vector<DirectoryRule<Rule>>> AllRules(const KeyValueReader& 
 template <class Rule>
 absl::StatusOr<std::optional<Rule>> OwnRule(const KeyValueReader& tables,
                                             const v1::InodeRecord& directory);
-// Returns the rule of `directory` or of its nearest ancestor that has one. Follows the parents
-// rather than the quota records, which lag behind when a directory is moved.
+// Returns the rule of the first of the directory's RuleSources (rule_patterns.h) that has one.
 template <class Rule>
 absl::StatusOr<std::optional<DirectoryRule<Rule>>> NearestRule(const KeyValueReader& tables,
                                                                InodeId directory);

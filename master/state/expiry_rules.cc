@@ -10,6 +10,7 @@
 #include "master/state/append_time.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
+#include "master/state/rule_patterns.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -22,7 +23,11 @@ namespace {
 absl::StatusOr<uint64_t> LatestExpiryTime(const KeyValueReader& tables, uint64_t quota,
                                           uint64_t now_ns) {
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> policies, QuotasFrom(tables, quota));
-  for (const Quota& policy : policies) now_ns = std::max(now_ns, policy.record.expiry().time_ns());
+  for (const Quota& policy : policies) {
+    now_ns = std::max(now_ns, policy.record.expiry().time_ns());
+    for (const v1::RulePattern& pattern : policy.record.patterns())
+      now_ns = std::max(now_ns, pattern.expiry_time_ns());
+  }
   return now_ns;
 }
 
@@ -35,25 +40,29 @@ absl::StatusOr<bool> MayHaveExpiryRules(const KeyValueReader& tables) {
 }
 
 absl::StatusOr<std::optional<AppliedLimit>> FindLimit(const KeyValueReader& tables,
-                                                      InodeId directory, ExpiryLimit limit) {
+                                                      InodeId directory, ExpiryLimit limit,
+                                                      InodeId ignored) {
   InodeId child, host;
   uint64_t arrived_ns = 0;
-  // Follows the parents, because the quota records lag behind when a directory is moved.
-  while (true) {
-    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
+  APPENDFS_ASSIGN_OR_RETURN(const auto sources, RuleSources(tables, directory));
+  for (const v1::InodeRecord& record : sources) {
+    directory = InodeId(record.attributes().inode());
     APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, record));
+    const uint64_t arrived_here_ns = std::max(arrived_ns, record.arrived_ns());
     if (const v1::ExpiryRule& rule = policy.expiry();
-        policy.has_expiry() && !InheritsLimit(rule, limit)) {
+        policy.has_expiry() && directory != ignored && !InheritsLimit(rule, limit)) {
       const bool is_for_each = limit == ExpiryLimit::kSize && rule.each_bytes() != 0;
       const InodeId tree = is_for_each ? child : host ? host : directory;
       if (OwnLimit(rule, limit) == 0 || !tree) return std::nullopt;
-      return std::optional(AppliedLimit{{directory, rule}, tree, arrived_ns});
+      return std::optional(
+          AppliedLimit{{directory, rule}, tree, IsPattern(record) ? arrived_here_ns : arrived_ns});
     }
-    if (directory == kRootInode) return std::nullopt;
+    if (IsPattern(record) && child) continue;
     if (!host && policy.host_directory()) host = directory;
-    arrived_ns = std::max(arrived_ns, record.arrived_ns());
-    child = std::exchange(directory, InodeId(record.attributes().parent()));
+    arrived_ns = arrived_here_ns;
+    child = directory;
   }
+  return std::nullopt;
 }
 
 absl::StatusOr<uint64_t> OwnByteQuota(const KeyValueReader& tables, InodeId directory) {

@@ -54,8 +54,10 @@ struct AppliedLimit {
   InodeId tree;
   uint64_t arrived_ns = 0;  // the latest arrival of a directory between the files and the rule
 };
+// The rule of the directory or pattern `ignored` does not count.
 absl::StatusOr<std::optional<AppliedLimit>> FindLimit(const KeyValueReader& tables,
-                                                      InodeId directory, ExpiryLimit limit);
+                                                      InodeId directory, ExpiryLimit limit,
+                                                      InodeId ignored = {});
 
 // Returns the byte quota of the directory itself, or 0 if it has none.
 absl::StatusOr<uint64_t> OwnByteQuota(const KeyValueReader& tables, InodeId directory);

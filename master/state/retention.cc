@@ -59,15 +59,6 @@ absl::StatusOr<std::vector<InodeId>> RetainingDirectories(const KeyValueReader& 
   return directories;
 }
 
-// Returns true if retention is set on this directory itself.
-absl::StatusOr<bool> HasOwnRetention(const KeyValueReader& tables,
-                                     const v1::InodeRecord& directory) {
-  if (directory.own_quota() == 0) return false;
-  APPENDFS_ASSIGN_OR_RETURN(const std::vector<Quota> rules,
-                            QuotasFrom(tables, directory.own_quota()));
-  return rules.front().record.keep_seconds() != 0;
-}
-
 absl::Status RetainingDirectoryError(const KeyValueReader& tables, InodeId directory) {
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, DirectoryPath(tables, directory));
   return MakeError(v1::NOT_PERMITTED,
@@ -235,8 +226,13 @@ absl::Status CheckMayMove(const KeyValueReader& tables, InodeId directory) {
   if (record.attributes().sealed_bytes() == 0) {
     // The directory is empty, so only its own policy matters. This spares `rm -r` a scan of all
     // policies for each directory.
-    APPENDFS_ASSIGN_OR_RETURN(const bool keeps, HasOwnRetention(tables, record));
-    return keeps ? RetainingDirectoryError(tables, directory) : absl::OkStatus();
+    APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, record));
+    if (policy.keep_seconds() != 0) return RetainingDirectoryError(tables, directory);
+    if (policy.patterns().empty()) return absl::OkStatus();
+    APPENDFS_ASSIGN_OR_RETURN(const std::string pattern,
+                              DirectoryPath(tables, InodeId(policy.patterns(0).inode())));
+    return MakeError(v1::NOT_PERMITTED,
+                     StrCat("the pattern '", pattern, "' has rules: lift them first"));
   }
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<InodeId> retaining, RetainingDirectories(tables));
   for (InodeId keeps : retaining) {

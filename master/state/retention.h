@@ -69,6 +69,7 @@ absl::Status CheckMayLeave(const KeyValueReader& tables, InodeId inode, std::str
 absl::Status ChargeByName(KeyValueTransaction& tables, v1::InodeRecord& record, uint64_t quota);
 // Returns NOT_PERMITTED if retention is set on the directory or on one below it. Such a directory
 // cannot be removed or renamed, or a client could replace it with one that has no retention.
+// Nor can an empty directory with patterns (rule_patterns.h).
 absl::Status CheckMayMove(const KeyValueReader& tables, InodeId directory);
 // Returns NOT_PERMITTED if the two quotas differ in retention, so that a file cannot have hard
 // links under both.

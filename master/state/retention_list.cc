@@ -7,21 +7,31 @@
 
 #include "master/state/directory_policy.h"
 #include "master/state/paths.h"
+#include "master/state/pattern_retention.h"
 #include "master/state/quotas.h"
 #include "master/state/reads.h"
 #include "master/state/retention.h"
+#include "master/state/rule_patterns.h"
+#include "master/tables/records.h"
 
 namespace appendfs {
-absl::StatusOr<v1::GetRetentionResponse> ListRetention(const KeyValueReader& tables,
+absl::StatusOr<v1::GetRetentionResponse> ListRetention(const KeyValueReader& snapshot,
                                                        std::string_view path) {
+  APPENDFS_ASSIGN_OR_RETURN(const RuleTarget target,
+                            ResolveRuleTarget(snapshot, path.empty() ? "/" : path));
+  const KeyValueReader& tables = *target.tables;
   v1::GetRetentionResponse response;
   std::vector<v1::QuotaRecord> rules;
   if (path.empty()) {
     APPENDFS_RETURN_IF_ERROR(ForEachPolicy(
         tables, [&](uint64_t, const v1::QuotaRecord& rule) { rules.push_back(rule); }));
   } else {
-    APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePath(tables, path));
+    const InodeId inode = target.inode;
     APPENDFS_ASSIGN_OR_RETURN(rules, PoliciesFor(tables, inode));
+    if (target.owner != inode) {
+      APPENDFS_ASSIGN_OR_RETURN(const auto own, PoliciesFor(tables, target.owner));
+      rules.insert(rules.begin(), own.begin(), own.end());
+    }
     APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::InodeRecord> record,
                               FindInode(tables, inode));
     if (record && record->attributes().type() == v1::REGULAR) {
@@ -36,7 +46,13 @@ absl::StatusOr<v1::GetRetentionResponse> ListRetention(const KeyValueReader& tab
   });
   for (const v1::QuotaRecord& one : rules) {
     if (one.keep_seconds() == 0 && (is_retained || one.seal_after_seconds() == 0)) continue;
-    const InodeId directory(one.directory());
+    InodeId directory(one.directory());
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
+    APPENDFS_ASSIGN_OR_RETURN(const bool is_copy, HasRetentionOfPattern(tables, record));
+    if (is_copy && path.empty()) continue;
+    if (is_copy) {
+      APPENDFS_ASSIGN_OR_RETURN(directory, PatternOf(tables, record));
+    }
     v1::RetentionInfo& info = *response.add_directories();
     APPENDFS_ASSIGN_OR_RETURN(const std::string name, PathOfDirectory(tables, directory));
     info.set_path(name.empty() ? "/" : name);

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/time/time.h"
 #include "common/log_chain.h"
 #include "common/str_cat.h"
 #include "master/state/names.h"
@@ -61,12 +60,6 @@ absl::Status CheckIsLog(const KeyValueReader& tables, const v1::InodeRecord& fil
   if (IsPartialUpload(file, name)) return refuse("it is a copy in progress");
   absl::Status may_grow = CheckMayGrow(tables, file);
   return HasReason(may_grow, v1::NOT_PERMITTED) ? refuse("it is sealed") : may_grow;
-}
-
-std::string WithRotationStamp(std::string_view name, uint64_t second) {
-  return StrCat(
-      name, absl::FormatTime(".%Y%m%dT%H%M%SZ", absl::FromUnixSeconds(static_cast<int64_t>(second)),
-                             absl::UTCTimeZone()));
 }
 
 absl::StatusOr<RotatedName> PlanRotatedName(const KeyValueReader& tables,

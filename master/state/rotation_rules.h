@@ -40,9 +40,6 @@ uint64_t PeriodStartNs(uint64_t every_seconds, uint64_t time_ns);
 absl::Status CheckIsLog(const KeyValueReader& tables, const v1::InodeRecord& file,
                         std::string_view name);
 
-// Returns the name that a rotation in `second`, counted from the epoch, gives to the file `name`.
-std::string WithRotationStamp(std::string_view name, uint64_t second);
-
 struct RotatedName {
   std::string name;
   uint64_t stamp = 0;  // the time in `name`, in seconds since the epoch

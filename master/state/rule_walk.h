@@ -14,10 +14,12 @@ namespace appendfs {
 
 // Visits the regular files to which a directory's rule applies, in small steps and in no particular
 // order. Subdirectories with a rule of their own are skipped, and so are the rotated files of a
-// directory with a log index. Not thread-safe.
+// directory with a log index. The subdirectories of a pattern are its matches. Not thread-safe.
 class RuleWalk {
  public:
-  using HasOwnRule = std::function<absl::StatusOr<bool>(const v1::InodeRecord& directory)>;
+  // `pattern` is the one that the directory matches, unless the walk began there; otherwise empty.
+  using HasOwnRule = std::function<absl::StatusOr<bool>(const v1::InodeRecord& directory,
+                                                        const v1::QuotaRecord& pattern)>;
   using OnIndexed = std::function<absl::Status(const v1::InodeRecord& directory)>;
   using VisitFile = absl::FunctionRef<absl::Status(const v1::InodeRecord& directory,
                                                    const std::string& name, InodeId inode)>;
@@ -35,6 +37,9 @@ class RuleWalk {
     InodeId inode;
     std::string after;  // the last name examined
   };
+
+  absl::Status VisitSubdirectory(const v1::InodeRecord& directory, InodeId pattern);
+  absl::Status VisitMatchIn(const v1::InodeRecord& pattern, InodeId host);
 
   const KeyValueReader& tables_;
   const OnIndexed on_indexed_;

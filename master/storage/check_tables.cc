@@ -11,6 +11,7 @@
 #include "master/state/ops/trash_table.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
+#include "master/state/rule_patterns.h"
 #include "master/tables/layout.h"
 #include "master/tables/overlay.h"
 #include "master/tables/records.h"
@@ -169,7 +170,7 @@ class Checker {
             Fault(StrCat("inode ", inode, " records its own number as ", attributes.inode()));
           if (attributes.type() == v1::REGULAR) return CheckFile(inode, record, names);
           if (attributes.type() == v1::DIRECTORY) {
-            CheckDirectory(inode, attributes, names);
+            CheckDirectory(inode, record, names);
             if (!IsLogIndexCorrect(tables_, record).value_or(false))
               Fault(StrCat("the log index of directory ", inode, " differs from its entries"));
           } else {
@@ -196,9 +197,10 @@ class Checker {
     if (attributes.nlink() != names)
       Fault(StrCat("inode ", inode, " counts ", attributes.nlink(), " names and has ", names));
   }
-  void CheckDirectory(uint64_t inode, const v1::Attributes& attributes, uint32_t names) {
-    const bool root = InodeId(inode) == kRootInode;
-    if (names != (root ? 0 : 1)) Fault(StrCat("directory ", inode, " has ", names, " names"));
+  void CheckDirectory(uint64_t inode, const v1::InodeRecord& directory, uint32_t names) {
+    const v1::Attributes& attributes = directory.attributes();
+    const bool has_name = InodeId(inode) != kRootInode && !IsPattern(directory);
+    if (names != (has_name ? 1 : 0)) Fault(StrCat("directory ", inode, " has ", names, " names"));
     const uint32_t entries = Take(entries_of_, inode);
     if (entries != attributes.sealed_bytes())
       Fault(StrCat("directory ", inode, " counts ", attributes.sealed_bytes(), " entries and has ",

@@ -87,7 +87,8 @@ absl::StatusOr<std::string> RestoreRules(Operation& operation, const v1::InodeRe
     policy.set_only_rules(rules.only_rules());
     policy.set_max_bytes(rules.max_bytes());
     policy.set_max_files(rules.max_files());
-    policy.set_seal_after_seconds(rules.seal_after_seconds());
+    if (policy.keep_seconds() == 0 && rules.seal_after_seconds() != 0)  // see RetainByPatterns
+      policy.set_seal_after_seconds(rules.seal_after_seconds());
     if (rules.has_compression()) policy.set_compression(rules.compression());
     if (rules.has_expiry()) *policy.mutable_expiry() = rules.expiry();
     if (rules.has_rotation()) *policy.mutable_rotation() = rules.rotation();

@@ -15,8 +15,10 @@
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
 #include "master/state/ops/trash_table.h"
+#include "master/state/pattern_retention.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
+#include "master/state/rule_patterns.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -69,7 +71,12 @@ absl::StatusOr<bool> RemoveIfEmptied(Operation& operation, const v1::ExpireOp::F
   if (!dentry || dentry->inode() != entry.inode() || dentry->type() != v1::DIRECTORY) return false;
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord directory, GetDirectory(tables, inode));
   APPENDFS_ASSIGN_OR_RETURN(const bool is_retired, BelongsToRetiredHost(tables, inode));
-  if (!is_retired || !CheckEmpty(directory).ok() || !CheckMayMove(tables, inode).ok()) return false;
+  if (!is_retired || !CheckEmpty(directory).ok()) return false;
+  // A pattern gives its retention to the next directory of this name too.
+  APPENDFS_ASSIGN_OR_RETURN(const bool is_replaceable, HasRetentionOfPattern(tables, directory));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, directory));
+  if (!(is_replaceable && policy.patterns().empty()) && !CheckMayMove(tables, inode).ok())
+    return false;
   APPENDFS_RETURN_IF_ERROR(RemoveName(operation, parent, entry.name(), {inode, v1::DIRECTORY}));
   APPENDFS_RETURN_IF_ERROR(DropLink(operation, inode, parent, entry.name()));
   return true;
@@ -103,13 +110,14 @@ absl::Status ApplySetExpiry(const v1::SetExpiryOp& request, Operation& operation
     rule.set_id(id);
     rule.set_restored_ns(restored_ns);
     rule.set_time_ns(operation.now_ns());
-    APPENDFS_RETURN_IF_ERROR(
-        ChangePolicy(tables, InodeId(request.inode()), [&](v1::QuotaRecord& policy) {
-          if (request.has_rule())
-            *policy.mutable_expiry() = rule;
-          else
-            policy.clear_expiry();
-        }));
+    APPENDFS_ASSIGN_OR_RETURN(
+        const InodeId owner, PrepareRuleOwner(tables, InodeId(request.inode()), request.pattern()));
+    APPENDFS_RETURN_IF_ERROR(ChangePolicy(tables, owner, [&](v1::QuotaRecord& policy) {
+      if (request.has_rule())
+        *policy.mutable_expiry() = rule;
+      else
+        policy.clear_expiry();
+    }));
   }
   bool any = false;
   APPENDFS_RETURN_IF_ERROR(ForEachPolicy(

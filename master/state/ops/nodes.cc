@@ -7,6 +7,7 @@
 #include "master/state/ops/directories.h"
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
+#include "master/state/pattern_retention.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
 #include "master/tables/layout.h"
@@ -136,6 +137,7 @@ absl::Status ApplyMakeNode(const v1::MakeNodeRequest& request, Operation& operat
     tables.Put(Table::kOrphans, layout::IdKey(inode), "");
   else
     APPENDFS_RETURN_IF_ERROR(AddName(operation, parent, request.name(), {inode, request.type()}));
+  if (request.type() == v1::DIRECTORY) APPENDFS_RETURN_IF_ERROR(RetainByPatterns(tables, record));
 
   v1::MakeNodeResponse& response = *operation.result.mutable_make_node();
   response.set_created(true);

@@ -7,8 +7,10 @@
 #include "master/state/ops/directories.h"
 #include "master/state/ops/operation.h"
 #include "master/state/ops/removal.h"
+#include "master/state/pattern_retention.h"
 #include "master/state/quotas.h"
 #include "master/state/retention.h"
+#include "master/state/rule_patterns.h"
 #include "master/state/sealed_paths.h"
 #include "master/tables/records.h"
 
@@ -46,19 +48,26 @@ absl::Status UpdateMoved(Operation& operation, InodeId inode, const RenameSide& 
   v1::Attributes& attributes = *record.mutable_attributes();
   attributes.set_ctime_ns(operation.now_ns());
   record.clear_unfinished_name();
-  if (const v1::RenameRequest& request = operation.op.rename();
-      request.parent() != request.new_parent())
-    APPENDFS_RETURN_IF_ERROR(
-        RecordArrival(operation.tables, side.quota, operation.now_ns(), record));
-  if (attributes.type() == v1::DIRECTORY) {
+  const v1::RenameRequest& request = operation.op.rename();
+  const bool is_directory = attributes.type() == v1::DIRECTORY;
+  bool changes_rules = request.parent() != request.new_parent();
+  if (is_directory) {
     attributes.set_parent(side.parent.value());
-    record.set_name(side.name);
+    // Its name decides which pattern it matches.
+    for (const std::string& name : {request.name(), request.new_name(), side.name}) {
+      record.set_name(name);
+      APPENDFS_ASSIGN_OR_RETURN(const InodeId pattern, PatternOf(operation.tables, record));
+      changes_rules |= bool(pattern);
+    }
   } else {
     record.set_directory(side.parent.value());
   }
+  if (changes_rules)
+    APPENDFS_RETURN_IF_ERROR(
+        RecordArrival(operation.tables, side.quota, operation.now_ns(), record));
   APPENDFS_RETURN_IF_ERROR(ChargeByName(operation.tables, record, side.quota));
   PutInode(operation.tables, record);
-  return absl::OkStatus();
+  return is_directory ? RetainByPatterns(operation.tables, record) : absl::OkStatus();
 }
 
 // Checks that retention allows the move from `from` to `to`.

@@ -8,7 +8,10 @@
 #include "master/state/directory_policy.h"
 #include "master/state/ops/operation.h"
 #include "master/state/paths.h"
+#include "master/state/pattern_retention.h"
+#include "master/state/quotas.h"
 #include "master/state/retention.h"
+#include "master/state/rule_patterns.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -33,7 +36,9 @@ std::string DescribeWeakening(const v1::QuotaRecord& before, const v1::QuotaReco
 // have no effect there.
 absl::Status CheckNotRetained(const KeyValueReader& tables, InodeId directory) {
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
-  APPENDFS_ASSIGN_OR_RETURN(const Retention above, RetentionFrom(tables, record.quota()));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord parent,
+                            GetDirectory(tables, InodeId(record.attributes().parent())));
+  APPENDFS_ASSIGN_OR_RETURN(const Retention above, RetentionFrom(tables, QuotaBelow(parent)));
   if (above.keep_seconds == 0) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, PathOfDirectory(tables, above.retained_by));
   return MakeError(v1::INVALID, StrCat("'", path.empty() ? "/" : path,
@@ -46,7 +51,12 @@ absl::Status CheckNotRetained(const KeyValueReader& tables, InodeId directory) {
 absl::Status ApplySetRetention(const v1::SetRetentionOp& request, Operation& operation) {
   if (std::max(request.keep_seconds(), request.seal_after_seconds()) > kMaxRetentionSeconds)
     return MakeError(v1::INVALID, "the retention and seal-after periods cannot exceed 100 years");
-  const InodeId directory(request.inode());
+  APPENDFS_ASSIGN_OR_RETURN(
+      const InodeId directory,
+      PrepareRuleOwner(operation.tables, InodeId(request.inode()), request.pattern()));
+  // A pattern is deleted with its last rule.
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord owner, GetDirectory(operation.tables, directory));
+  APPENDFS_ASSIGN_OR_RETURN(const std::string path, PathOfDirectory(operation.tables, directory));
   v1::QuotaRecord before, after;
   APPENDFS_RETURN_IF_ERROR(ChangePolicy(operation.tables, directory, [&](v1::QuotaRecord& rules) {
     before = rules;
@@ -61,11 +71,12 @@ absl::Status ApplySetRetention(const v1::SetRetentionOp& request, Operation& ope
     APPENDFS_RETURN_IF_ERROR(CheckNotRetained(operation.tables, directory));
   const std::string weakened = DescribeWeakening(before, after);
   if (!weakened.empty() && !request.may_shorten()) {
-    APPENDFS_ASSIGN_OR_RETURN(const std::string path, PathOfDirectory(operation.tables, directory));
     return MakeError(v1::NOT_PERMITTED, StrCat("'", path.empty() ? "/" : path, "' ", weakened,
                                                ", and only root on the leading master can weaken "
                                                "that: run the command there with --local"));
   }
+  if (IsPattern(owner))
+    APPENDFS_RETURN_IF_ERROR(CopyRetentionToMatches(operation.tables, owner, before, after));
   if (after.keep_seconds() == 0 && after.seal_after_seconds() == 0) return absl::OkStatus();
   return StartRetentionClock(operation.tables);
 }

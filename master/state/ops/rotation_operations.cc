@@ -19,6 +19,7 @@
 #include "master/state/quotas.h"
 #include "master/state/reads.h"
 #include "master/state/rotation_rules.h"
+#include "master/state/rule_patterns.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -99,7 +100,9 @@ absl::Status ApplySetRotation(const v1::SetRotationOp& request, Operation& opera
   rule.set_id(id);
   rule.set_restored_ns(restored_ns);
   MarkRotationInUse(tables);
-  return ChangePolicy(tables, InodeId(request.inode()), [&](v1::QuotaRecord& policy) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId owner,
+                            PrepareRuleOwner(tables, InodeId(request.inode()), request.pattern()));
+  return ChangePolicy(tables, owner, [&](v1::QuotaRecord& policy) {
     if (request.has_rule())
       *policy.mutable_rotation() = rule;
     else

@@ -55,6 +55,28 @@ def neighbours_rule(world: World, variant: int) -> None:
 
 
 @action(needs="expiry")
+def pattern_rule(world: World, variant: int) -> None:
+    """Limits one service of two hosts beside the model's directories. One host comes later."""
+    if world.faults or world.has_dead_session:
+        raise NotApplicable("expiry may be suspended")
+    top = f"fleet{time.monotonic_ns()}"
+    world.operate("mkdir", "-p", world.path(f"{top}/first/debug"))
+    change_rule(world, "expire", f"{top}/*/debug", ("--above 1K", "--after 1s")[variant % 2])
+    directories = [f"{top}/{host}/{service}" for service in ("debug", "shop")
+                   for host in ("first", "later")]
+    for directory in directories:
+        world.operate("mkdir", "-p", world.path(directory))
+        world.cluster.cli("append", world.path(f"{directory}/data"), input="line\n" * 400)
+
+    def require_only_shop() -> None:
+        with world.program(1) as root:
+            left = [name for name in directories if root.call("listdir", name)]
+        require(left == directories[2:], "a pattern's rule misses or exceeds its matches", left)
+
+    eventually(require_only_shop, RECOVERY_SECONDS)
+
+
+@action(needs="expiry")
 def import_logs(world: World, variant: int) -> None:
     """Imports three daily files beside the model's, and catches one up. A size limit then deletes
     the oldest, and refuses an older one."""
