@@ -356,9 +356,13 @@ class Client {
   // mutations then fail with READ_ONLY.
   virtual InodeId root() const { return kRootInode; }
   virtual bool is_read_only() const { return false; }
+  // Returns true for a guest that may append, but may not remove or replace a name.
+  virtual bool is_append_only() const { return false; }
   // Returns the root's path in the cluster, such as "/hosts/web1", for a host with a directory of
   // its own. Empty for other clients.
   virtual std::string root_path() const { return ""; }
+  // The same for a guest that can only read.
+  virtual std::string reader_root_path() const { return ""; }
   // Returns true for a guest whose files all belong to one user.
   virtual bool has_owner() const { return false; }
 

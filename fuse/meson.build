@@ -42,6 +42,7 @@ fuse_write_lib = static_library('appendfs_fuse_write',
 fuse_state_sources = files(
   'state/default_options.cc',
   'state/inherited_descriptors.cc',
+  'state/kept_names.cc',
   'state/mount_state.cc',
   'state/spool_logger.cc',
   'state/synced_lines.cc')

@@ -84,6 +84,8 @@ absl::StatusOr<ClientOptions> Context::Options() const {
 }
 
 absl::StatusOr<std::unique_ptr<Client>> Context::Connect() const {
+  if (auto early = std::exchange(*connected, std::nullopt); early && !keep_removed)
+    return *std::move(early);
   APPENDFS_ASSIGN_OR_RETURN(ClientOptions options, Options());
   if (options.master.starts_with(kSocketPrefix))
     return MakeError(v1::INVALID, StrCat(options.master, " supports only admin commands: give the ",

@@ -3,6 +3,7 @@
 #include <functional>
 #include <iosfwd>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -42,6 +43,9 @@ struct Context {
   std::function<ExitCode()> action;
   // Set if the user has named no cluster. Returns what to use in place of `master`.
   std::function<std::string()> default_master;
+  // The result of a `Connect` before the subcommand, which the next one returns (host_paths.h).
+  std::shared_ptr<std::optional<absl::StatusOr<std::unique_ptr<Client>>>> connected =
+      std::make_shared<decltype(connected)::element_type>();
 
   // Mark an option whose values go into `paths`, and return it. For one like "ID|PATH", a number
   // is no path.

@@ -20,15 +20,21 @@ std::string FindRootPrefix(const Context& context, const std::vector<std::string
   const auto own =
       FindOwnIdentity(options->master, options->identity, v1::ROLE_MOUNT).value_or(std::nullopt);
   if (!own || own->identity->subject().role != v1::ROLE_GUEST) return "";
-  // A host's directory is named after its identity, so other paths need no request.
+  // A host's directory is named after its identity, so other paths need no request. A command
+  // that only reads connects anyway, and may be a developer's.
   const std::string name = StrCat("/", own->identity->subject().name, "/");
   const auto has_name = [&name](const std::string& path) {
     return StrCat(path, "/").find(name) != std::string::npos;
   };
-  if (std::ranges::none_of(paths, has_name)) return "";
-  const absl::StatusOr<std::unique_ptr<Client>> client = context.Connect();
-  std::string root = client.ok() ? (*client)->root_path() : "";
-  if (root.empty() || !HasReason(FollowWithoutSize(**client, root).status(), v1::NO_ENTRY))
+  if (context.changes_paths && std::ranges::none_of(paths, has_name)) return "";
+  const absl::StatusOr<std::unique_ptr<Client>>& client =
+      context.connected->emplace(context.Connect());
+  if (!client.ok()) return "";
+  std::string root = (*client)->root_path();
+  if (root.empty()) root = (*client)->reader_root_path();
+  const auto has_root = [&root](const std::string& path) { return IsAtOrBelow(path, root); };
+  if (root.empty() || std::ranges::none_of(paths, has_root) ||
+      !HasReason(FollowWithoutSize(**client, root).status(), v1::NO_ENTRY))
     return "";
   return root;
 }

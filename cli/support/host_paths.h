@@ -7,7 +7,8 @@
 namespace appendfs::cli {
 
 // A host sees its directory, such as /hosts/web1, as "/", but operators and `admin top` name its
-// logs by their paths in the cluster. The command accepts both there.
+// logs by their paths in the cluster. The command accepts both there, and likewise from a
+// developer who can read /hosts.
 
 // Returns `path` below the host's root if it begins with the path of that root in the cluster.
 // Otherwise, and if the host has a directory of that very path, returns it unchanged.

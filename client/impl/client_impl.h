@@ -37,7 +37,9 @@ class ClientImpl final : public Client,
   const ClientOptions& options() const override { return components_->options(); }
   InodeId root() const override { return session_.root(); }
   bool is_read_only() const override { return session_.is_read_only(); }
+  bool is_append_only() const override { return session_.is_append_only(); }
   std::string root_path() const override { return session_.root_path(); }
+  std::string reader_root_path() const override { return session_.reader_root_path(); }
   bool has_owner() const override { return session_.guest_owner().has_value(); }
 
   absl::StatusOr<FileStatus> Resolve(std::string_view path) override;

@@ -94,6 +94,7 @@ class OfflineClient final : public Client, public LogAccess, public OfflineAcces
   const ClientOptions& options() const override { return cluster_->options(); }
   InodeId root() const override { return root_ ? root_ : cluster_->root(); }
   bool is_read_only() const override { return cluster_->is_read_only(); }
+  bool is_append_only() const override { return cluster_->is_append_only(); }
   std::string root_path() const override { return cluster_->root_path(); }
   bool has_owner() const override { return cluster_->has_owner(); }
 

@@ -82,6 +82,10 @@ class Session {
     absl::MutexLock lock(&mutex_);
     return rights_ == v1::RIGHTS_READ;
   }
+  bool is_append_only() const {
+    absl::MutexLock lock(&mutex_);
+    return rights_ == v1::RIGHTS_APPEND;
+  }
   bool is_guest() const {
     absl::MutexLock lock(&mutex_);
     return rights_ != v1::RIGHTS_UNSPECIFIED;
@@ -95,6 +99,10 @@ class Session {
   std::string root_path() const {
     absl::MutexLock lock(&mutex_);
     return saved_.root_path();
+  }
+  std::string reader_root_path() const {
+    absl::MutexLock lock(&mutex_);
+    return saved_.reader_root_path();
   }
 
   // Returns the last incarnation of the master that has known this client's locks, or 0.

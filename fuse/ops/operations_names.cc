@@ -148,7 +148,7 @@ void Unlink(fuse_req_t request, fuse_ino_t parent, const char* name) {
   guard.LimitWaitOfRotation();
   QueueSyncedLinesOfCaller(state);
   absl::Status removed = guard.CheckRemove(state.inodes.ToInode(parent), name);
-  if (removed.ok()) removed = state.client.Unlink(state.inodes.ToInode(parent), name);
+  if (removed.ok()) removed = state.kept_names.Unlink(state.inodes.ToInode(parent), name);
   if (removed.ok()) change.Removed();
   ReplyStatus(request, removed);
 }
@@ -183,9 +183,9 @@ void Rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t 
     QueueRemainders(state, moved->inode, LineOccasion::kLook);
   absl::Status renamed = guard.CheckRename(from, name, to, new_name, exchange);
   if (renamed.ok())
-    renamed =
-        state.client.Rename(from, name, to, new_name,
-                            {.no_replace = (flags & RENAME_NOREPLACE) != 0, .exchange = exchange});
+    renamed = state.kept_names.Rename(
+        from, name, to, new_name,
+        {.no_replace = (flags & RENAME_NOREPLACE) != 0, .exchange = exchange});
   if (renamed.ok()) change.Renamed(exchange);
   ReplyStatus(request, renamed);
 }

@@ -30,6 +30,7 @@
 #include "fuse/kernel/interrupt_monitor.h"
 #include "fuse/state/event_problems.h"
 #include "fuse/state/inherited_descriptors.h"
+#include "fuse/state/kept_names.h"
 #include "fuse/state/options.h"
 #include "fuse/state/spool_logger.h"
 #include "fuse/state/synced_lines.h"
@@ -128,6 +129,7 @@ struct MountState {
 
   const SystemClock clock{};
   const Duration begun = clock.Monotonic();
+  KeptNames kept_names{client, clock};
   // True once the unmount has begun: the mount accepts no new requests and flushes its queues.
   std::atomic<bool> unmounting = false;
   // Null if the master keeps this mount's locks. It outlives the calls that wait in it.

@@ -153,6 +153,8 @@ void GuestResponseFilter::SetOwnerAndPath(Response& response) const {
   }
   if (ParentOfHostDirectory(tables_, InodeId(terms.directory())).value_or(InodeId()))
     response.set_root_path(PathOf(tables_, terms));
+  if constexpr (std::is_same_v<Response, v1::OpenSessionResponse>)
+    if (terms.rights() == v1::RIGHTS_READ) response.set_reader_root_path(PathOf(tables_, terms));
 }
 
 // A new response must not compile until it has a case here. Otherwise it could reach a guest with

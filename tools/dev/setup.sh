@@ -25,7 +25,7 @@ TEST_PACKAGES=(
   # the log software of docs/log-software.md, and what reads logs
   rsyslog bsdutils nginx-light logrotate rsync apache2-utils bsdextrautils tar gzip xz-utils zstd sed vim-tiny
   jq logtail golang-github-nxadm-tail-dev
-  bzip2 lz4 apache2-bin runit daemontools less lnav multitail default-jdk-headless
+  bzip2 lz4 apache2-bin runit daemontools less lnav multitail default-jdk-headless ruby
   nfs-ganesha nfs-ganesha-vfs libnfs-utils
   libnet1 libwrap0 libjson-c5
   # programs in Go, and the manifests of containers

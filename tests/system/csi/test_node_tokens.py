@@ -8,6 +8,7 @@ from pathlib import Path
 
 from archive.buckets import Server, TlsProxy
 from cluster import STAGE, Cluster, environment
+from harness.logs import assert_removal_keeps
 from tools import daemon, fails_with, wait_until
 
 
@@ -52,8 +53,7 @@ def test_each_node_appends_to_a_directory_of_its_own(cluster: Cluster, tmp_path:
         with cluster.mounted(name=node) as point:
             assert not list(point.iterdir())
             (point / "app.log").write_text(node)
-            with fails_with(errno.EPERM):
-                (point / "app.log").unlink()
+            assert_removal_keeps(point / "app.log")
         assert cluster.cli("cat", f"/nodes/{node}/app.log").stdout == node
     assert_guests_are_safe(cluster)
 

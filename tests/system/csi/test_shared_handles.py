@@ -12,6 +12,7 @@ import pytest
 from cluster import Cluster
 from csi.client import PROVISIONED, capability, refused
 from csi.driver import Driver, Node
+from harness.logs import assert_removal_keeps
 from tools import fails_with
 
 READ_ONLY_MANY = capability(mode="MULTI_NODE_READER_ONLY")
@@ -114,8 +115,7 @@ def test_prefixed_handles_are_attached_separately(driver: Driver, node: Node) ->
         pods[rights] = node.publish(handle, rights, volume_context=attributes)
     (pods["append"] / "log").write_text("line\n")
     assert_only_reads(pods["read"])
-    with fails_with(errno.EPERM):
-        (pods["append"] / "log").unlink()
+    assert_removal_keeps(pods["append"] / "log")
     driver.delete(f"read:{volume}")
     with refused("FAILED_PRECONDITION", "still has a guest"):
         driver.delete(volume)

@@ -1,6 +1,7 @@
 """Writes, rotates and reads logs through a mount."""
 
 import contextlib
+import errno
 import fcntl
 import os
 import re
@@ -9,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import Questions
-from tools import run, wait_until
+from tools import fails_with, run, wait_until
 
 APPEND = os.O_WRONLY | os.O_APPEND | os.O_CREAT
 
@@ -18,6 +19,17 @@ def rotated_files(log: Path) -> list[Path]:
     """Oldest first."""
     stamped = re.compile(re.escape(log.name) + r"\.\d{8}T\d{6}Z")
     return sorted(log.with_name(name) for name in os.listdir(log.parent) if stamped.fullmatch(name))
+
+
+def assert_removal_keeps(path: Path) -> None:
+    """For a mount that may only append."""
+    text = path.read_bytes()
+    path.unlink()
+    (kept,) = rotated_files(path)
+    assert not path.exists() and kept.read_bytes() == text
+    with fails_with(errno.EPERM):
+        kept.unlink()
+    kept.rename(path)
 
 
 def contents(log: Path) -> list[bytes]:

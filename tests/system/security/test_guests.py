@@ -24,7 +24,8 @@ def _shared() -> Iterator[Cluster]:
 
 def fill(directory: Path) -> None:
     """With what the commands below are tried on."""
-    made = "rm -rf ./* && mkdir sub && echo old > old && echo free > free"
+    made = "rm -rf ./* && mkdir sub && echo old | tee old.20260301T000000Z > old"
+    made += " && echo free > free"
     bash(f"{made} && chown {OWNER}:{OWNER} *", cwd=directory)
 
 
@@ -32,9 +33,12 @@ COMMANDS = {
     "read": ["cat old", "ls -l sub", "flock --shared old true"],
     "append": [
         "echo more >> old", "echo new > new", "mkdir made", "mv free taken", "ln old link",
-        "chmod 600 old", "touch old", "flock old true",
+        "chmod 600 old", "touch old", "flock old true", "rm old", "mv -f free old",
     ],
-    "write": ["rm old", "rmdir sub", "mv -f free old", "touch -d 2001-01-01 old"],
+    "write": [
+        "rm old.20260301T000000Z", "rmdir sub", "mv -f free old.20260301T000000Z",
+        "touch -d 2001-01-01 old",
+    ],
 }
 
 
@@ -70,7 +74,7 @@ def test_nothing_leads_out(shared: Cluster) -> None:
         fill(web)
         (web / "absolute").symlink_to("/outside")
         (web / "relative").symlink_to("../outside")
-        assert sorted(os.listdir(point)) == ["absolute", "free", "old", "relative", "sub"]
+        assert sorted(os.listdir(point)) == sorted(os.listdir(web))
         for link in "absolute", "relative":
             with fails_with(errno.EACCES):
                 (point / link).stat()

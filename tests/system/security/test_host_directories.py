@@ -1,6 +1,5 @@
 """One join token gives each host its own directory."""
 
-import errno
 import os
 import subprocess
 from collections.abc import Callable
@@ -10,7 +9,8 @@ import pytest
 from cluster import APPENDFS, PATIENCE, Cluster, environment
 from harness.fleet import WWW_DATA
 from harness.joined_host import JoinedHost, invite, invite_by_name, invite_hosts
-from tools import daemon, fails_with, wait_until
+from harness.logs import assert_removal_keeps
+from tools import daemon, wait_until
 
 
 def test_path_names_the_writer(cluster: Cluster) -> None:
@@ -22,8 +22,7 @@ def test_path_names_the_writer(cluster: Cluster) -> None:
     for host in hosts:
         host.log("error\n")
         assert os.listdir(host.point) == ["app.log"]
-        with fails_with(errno.EPERM):
-            (host.point / "app.log").unlink()
+        assert_removal_keeps(host.point / "app.log")
         host.run_hook()
     owners = {path.name: path.stat().st_uid for path in (cluster.m / "hosts").iterdir()}
     assert owners == {"web1": 0, "web2": 0}
