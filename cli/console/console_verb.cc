@@ -111,6 +111,7 @@ LoopbackServer::Response ConsoleRouter::Route(const std::string& path,
   if (path == "/matches") return StartSearch<GrepStream>(query, "application/x-ndjson");
   if (path == "/download") return StartSearch<DownloadStream>(query, "text/plain; charset=utf-8");
   if (path == "/lines") return {ShowLines(files_, query)};
+  if (path == "/entry") return {ShowEntry(files_, query)};
   if (path == "/text" && files_.MayReadFiles().ok()) return {ShowTail(files_, query)};
   return {ShowLeaderPage(path, query)};
 }

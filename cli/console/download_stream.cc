@@ -52,6 +52,7 @@ void DownloadStream::Search(Client& client, const GrepRequest& request) {
                       .escape_names = true,
                       .whole_logs = true,
                       .lists_gaps = true};
+  if (request.form.shows_entries) options.entries = *EntryRule::Create(std::nullopt, {});
   const auto report = [this](const absl::Status& status) {
     Write(StrCat("appendfs: ", EscapeControls(FromAbsl(status.message())), "\n")).IgnoreError();
   };

@@ -5,13 +5,18 @@
 
 #include "cli/console/file_excerpt.h"
 #include "cli/console/grep_page.h"
+#include "cli/console/line_snippet.h"
+#include "cli/files/entry_reader.h"
 #include "cli/files/follow_setup.h"
 #include "cli/support/entries.h"
 #include "cli/support/format.h"
+#include "cli/support/json.h"
 #include "cli/support/paths.h"
 #include "cli/support/read_source.h"
 #include "client/read/timed_line_reader.h"
+#include "client/search/search_patterns.h"
 #include "common/str_cat.h"
+#include "common/utf8.h"
 #include "common/util/units.h"
 #include "common/web/responses.h"
 #include "common/web/template.h"
@@ -164,7 +169,44 @@ absl::StatusOr<Html> RenderLines(LazyClient& files, const std::string& path, Ino
   return html << links << "</nav>"_html;
 }
 
+// Returns the lines as a search shows them.
+Json EntryLines(std::string_view text, const LineMatcher& nothing) {
+  constexpr size_t kMaxShownLines = 500;
+  Json lines = Json::array();
+  for (; !text.empty() && lines.size() < kMaxShownLines;
+       text.remove_prefix(FirstLine(text).size())) {
+    std::string shown;
+    for (const SnippetRun& run : ColoredSnippet(FirstLine(text), nothing)) shown += run.text;
+    lines.push_back(shown);
+  }
+  if (!text.empty()) lines.push_back("…");
+  return lines;
+}
+
+absl::StatusOr<Json> FindEntry(LazyClient& files, const std::string& path, InodeId inode,
+                               uint64_t offset) {
+  APPENDFS_ASSIGN_OR_RETURN(Client* const client, files.Get());
+  APPENDFS_ASSIGN_OR_RETURN(const ReadSource source, OpenRotatedFile(*client, path, inode));
+  APPENDFS_ASSIGN_OR_RETURN(const EntryRule rule, EntryRule::Create(std::nullopt, {}));
+  APPENDFS_ASSIGN_OR_RETURN(const CompiledPatterns nothing, CompilePatterns({}, {}));
+  LogText log(*client, source.path, source.file, kMaxEntryReach);
+  offset += source.file->log_offset();
+  APPENDFS_ASSIGN_OR_RETURN(const LogEntry entry, ReadEntry(log, offset, rule, /*grows=*/false));
+  const std::string_view text = entry.text, rest = text.substr(offset - entry.begin);
+  return Json{{"id", StrCat(source.file->log(), "-", entry.begin)},
+              {"before", EntryLines(text.substr(0, offset - entry.begin), *nothing.matcher)},
+              {"after", EntryLines(rest.substr(FirstLine(rest).size()), *nothing.matcher)}};
+}
+
 }  // namespace
+
+HttpServer::Page ShowEntry(LazyClient& files, const HttpServer::Query& query) {
+  const absl::StatusOr<Json> entry =
+      FindEntry(files, PathOf(query), InodeId(NumberOf(query, "inode")), NumberOf(query, "offset"));
+  return {HttpStatusOf(entry.status()), "application/json",
+          ToText(entry.ok() ? *entry
+                            : Json{{"error", ToValidUtf8(FromAbsl(entry.status().message()))}})};
+}
 
 HttpServer::Page ShowTail(LazyClient& files, const HttpServer::Query& query) {
   const std::string path = PathOf(query);
@@ -183,8 +225,9 @@ HttpServer::Page ShowLines(LazyClient& files, const HttpServer::Query& query) {
                 HttpStatusOf(lines.status()));
 }
 
-std::string LinesUrl(const std::string& path, InodeId inode, uint64_t offset) {
-  return StrCat("lines?path=", QueryValue(path), "&inode=", inode, "&offset=", offset);
+std::string LinesUrl(const std::string& path, InodeId inode, uint64_t offset,
+                     std::string_view page) {
+  return StrCat(page, "?path=", QueryValue(path), "&inode=", inode, "&offset=", offset);
 }
 
 }  // namespace appendfs::cli

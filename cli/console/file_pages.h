@@ -16,7 +16,11 @@ HttpServer::Page ShowTail(LazyClient& files, const HttpServer::Query& query);
 // in the other files of its log. The page finds a file that was rotated or renamed within its
 // directory, and never takes another file that has got the name for it.
 HttpServer::Page ShowLines(LazyClient& files, const HttpServer::Query& query);
-// Returns the relative URL of that page.
-std::string LinesUrl(const std::string& path, InodeId inode, uint64_t offset);
+// Handles /entry with the same parameters: a JSON object with the text "before" and "after" the
+// line within its entry, and an "id" that all lines of the entry share.
+HttpServer::Page ShowEntry(LazyClient& files, const HttpServer::Query& query);
+// Returns the relative URL of one of these pages.
+std::string LinesUrl(const std::string& path, InodeId inode, uint64_t offset,
+                     std::string_view page = "lines");
 
 }  // namespace appendfs::cli

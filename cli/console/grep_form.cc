@@ -63,18 +63,19 @@ GrepForm GrepForm::FromQuery(const HttpServer::Query& query) {
           .is_live = query.contains("live"),
           .before = ValueOf(query, "before"),
           .excluded = ValueOf(query, "exclude"),
-          .required = RequiredOf(query)};
+          .required = RequiredOf(query),
+          .shows_entries = query.contains("entries")};
 }
 
 std::string GrepForm::ToQuery() const {
   std::string texts = StrCat("q=", QueryValue(pattern));
   for (size_t i = 0; i < required.size(); ++i)
     texts += StrCat("&", RequiredField(i), "=", QueryValue(required[i]));
-  return StrCat(texts, "&path=", QueryValue(path), "&names=", QueryValue(names),
-                "&since=", QueryValue(since), "&until=", QueryValue(until),
-                excluded.empty() ? "" : "&exclude=", QueryValue(excluded),
-                is_regex ? "&regex=on" : "", ignore_case ? "&icase=on" : "",
-                is_live ? "&live=on" : "", before.empty() ? "" : "&before=", QueryValue(before));
+  return StrCat(
+      texts, "&path=", QueryValue(path), "&names=", QueryValue(names), "&since=", QueryValue(since),
+      "&until=", QueryValue(until), excluded.empty() ? "" : "&exclude=", QueryValue(excluded),
+      is_regex ? "&regex=on" : "", ignore_case ? "&icase=on" : "", is_live ? "&live=on" : "",
+      shows_entries ? "&entries=on" : "", before.empty() ? "" : "&before=", QueryValue(before));
 }
 
 absl::StatusOr<GrepRequest> GrepForm::ToRequest(uint64_t now_ns) const {

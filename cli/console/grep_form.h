@@ -41,6 +41,7 @@ struct GrepForm {
   std::string before;    // the MatchKey at which the previous page has ended, joined by dashes
   std::string excluded;  // hides the lines that match it; read like `pattern`
   std::vector<std::string> required = {};  // lines must match these too; none is empty
+  bool shows_entries = false;              // show the entry around each matching line
 };
 
 // A search in the files at or below the form's path.

@@ -43,6 +43,7 @@ Html RenderForm(const GrepForm& form) {
       "<div class=\"wide\"><button type=\"submit\">Search</button>"_html,
       Checkbox("Ignore case"_html, "icase"_html, form.ignore_case),
       Checkbox("Regular expression"_html, "regex"_html, form.is_regex),
+      Checkbox("Whole entries"_html, "entries"_html, form.shows_entries),
       Checkbox("Live"_html, "live"_html, form.is_live), "</div></form>"_html);
 }
 
@@ -87,7 +88,8 @@ Html RenderLimits(uint64_t now_ns) {
       " matching lines, newest first, and "_html, FormatCount(kMaxSnippetBytes),
       " bytes of each. The chart and the counts include all matches; click a bar, a directory or a "
       "log to narrow the search. A log includes its rotated files. Regular expressions are those "
-      "of <code>grep -E</code>. "
+      "of <code>grep -E</code>. Whole entries adds the lines around a match that have no time of "
+      "their own, such as a stack trace. "
       "Times say when a line was written, whatever timestamp its text has; it is now "_html,
       TimeWithZone(now_ns), ".</footer>"_html);
 }

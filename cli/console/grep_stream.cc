@@ -363,6 +363,8 @@ void GrepStream::AddToPage(const std::string& path, const Match& match,
       {"label", match.number != 0 ? StrCat("line ", FormatCount(match.number))
                                   : StrCat("byte ", FormatCount(offset))},
       {"link", LinesUrl(match.path, InodeId(inode), offset)}};
+  if (request_.form.shows_entries)
+    event["entry_link"] = LinesUrl(match.path, InodeId(inode), offset, "entry");
   event.update(match.snippet.is_null() ? SnippetFields(match.line, matcher) : match.snippet);
   page_[match.key] = EventLine(event);
 }

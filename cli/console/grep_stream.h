@@ -30,7 +30,7 @@ class MatchFollower;
 //   match      "key" (MatchKey) and "time", which is null if it is unknown; "path" and "path_link"
 //              of the file, "log" and "log_link" of its log; "label" and "link" of the line's
 //              context; "parts" (LineSnippet), and for a line with escape sequences "runs"
-//              (ColoredSnippet)
+//              (ColoredSnippet); "entry_link" for ShowEntry, if the form asks for entries
 //   summary    "bars" of the histogram, and the top "files" and "directories" by matches, each with
 //              a "label", a "count" and a "link" that narrows the search; the number of
 //              "more_directories"; "note"; links "newest" and "older"

@@ -37,6 +37,9 @@ std::string_view DescribeFileWarning(FileWarning warning) {
     case FileWarning::kBinary:
       return "is neither text nor in a known format, so any lines in it are not decoded; store it "
              "uncompressed, or with gzip, zstd, xz, bzip2 or lz4";
+    case FileWarning::kLongEntry:
+      return "an entry was cut 1 MiB before or after its match; if the log's entries start "
+             "without a time, give --entries=PATTERN for their first lines";
     case FileWarning::kNotFollowed: return "is compressed or in UTF-16, and is not followed";
   }
   return "";

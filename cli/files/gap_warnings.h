@@ -21,6 +21,7 @@ enum class FileWarning {
   kEncodedBytes,  // its bytes are printed without decoding
   kOmitsLate,     // see v1::TimeSelection
   kBinary,
+  kLongEntry,    // see LogEntry::is_cut
   kNotFollowed,  // a follower skips it, because it is encoded
 };
 using WarnOfFile = std::function<void(const std::string& path, FileWarning warning)>;

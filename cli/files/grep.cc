@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
+#include "cli/files/entry_printer.h"
 #include "cli/files/gap_warnings.h"
 #include "cli/files/line_printer.h"
 #include "cli/files/log_search.h"
@@ -33,6 +34,13 @@ bool IsUnreadable(const absl::Status& status) {
   return false;
 }
 
+EntryPrinter MakeEntryPrinter(Client& client, const FileSearch& search, const GrepOptions& options,
+                              const MergeOptions& merge) {
+  return {client,
+          search,
+          {options.entries ? &*options.entries : nullptr, options.follow, merge.warn, merge.fail}};
+}
+
 // One fragment of a log's search output.
 struct GrepOutput {
   std::string text;
@@ -46,23 +54,29 @@ struct GrepOutput {
 // Searches one log, and passes the output to the thread that prints it.
 class GrepJob final : private LogListener {
  public:
-  GrepJob(FileSearch& search, const GrepOptions& options, bool has_several, size_t number,
-          OrderedJobs<GrepOutput>::Give give)
-      : search_(search),
+  GrepJob(Client& client, FileSearch& search, const GrepOptions& options, bool has_several,
+          size_t number, OrderedJobs<GrepOutput>::Give give)
+      : client_(client),
+        search_(search),
         options_(options),
         number_(number),
         give_(give),
-        printer_(options, has_several, search.matcher(), [this](std::string text) {
-          return Give({.text = std::move(text)}) ? absl::OkStatus()
-                                                 : MakeError(v1::INTERRUPTED, "search cancelled");
-        }) {}
+        printer_(options, has_several, search.matcher(),
+                 [this](std::string text) {
+                   return Give({.text = std::move(text)})
+                              ? absl::OkStatus()
+                              : MakeError(v1::INTERRUPTED, "search cancelled");
+                 }),
+        entries_(MakeEntryPrinter(client, search, options,
+                                  {.warn = std::bind_front(&GrepJob::OnWarning, this),
+                                   .fail = std::bind_front(&GrepJob::OnFailure, this)})) {}
 
-  void Run(Client& client, const SelectedLog& log) {
+  void Run(const SelectedLog& log) {
     const bool prints_lines = options_.print == GrepOptions::Print::kLines;
     const LineDetails details{.times = options_.timestamps,
                               .numbers = prints_lines && (options_.numbers || options_.json)};
-    const std::optional<uint64_t> count = SearchLog(client, search_, log, details, *this);
-    GrepOutput last{.text = printer_.Take(), .found = count.value_or(0) > 0};
+    const std::optional<uint64_t> count = SearchLog(client_, search_, log, details, *this);
+    GrepOutput last{.text = printer_.Take(), .found = !options_.entries && count.value_or(0) > 0};
     // If a file's length is unknown or a file is damaged, matches are still valid, but the absence
     // of matches is not certain.
     if (count && !(has_failed_ && options_.print == GrepOptions::Print::kFilesWithout))
@@ -71,7 +85,9 @@ class GrepJob final : private LogListener {
   }
 
  private:
-  absl::Status OnLine(const LogLine& line) override { return printer_.Print(line); }
+  absl::Status OnLine(const LogLine& line) override {
+    return entries_.Print(line, [this](const LogLine& one) { return printer_.Print(one); });
+  }
   absl::Status Flush() override { return printer_.Flush(); }
   void OnWarning(const std::string& path, FileWarning warning) override {
     Give({.text = printer_.Take(), .warning = std::pair(path, warning)});
@@ -87,11 +103,13 @@ class GrepJob final : private LogListener {
     return give_(std::move(output));
   }
 
+  Client& client_;
   FileSearch& search_;
   const GrepOptions& options_;
   const size_t number_;
   const OrderedJobs<GrepOutput>::Give give_;
   LinePrinter printer_;
+  EntryPrinter entries_;
   bool has_failed_ = false;
 };
 
@@ -108,8 +126,8 @@ absl::StatusOr<LogIds> SearchInOrder(Client& client, Selection& selection, FileS
     if (!selection.logs[i].has_no_match) searched.push_back(i);
   OrderedJobs<GrepOutput> jobs(searched.size(), kConcurrentFiles, [&](size_t job, auto give) {
     const InterruptionScope scope(&cancellation);
-    GrepJob(search, options, selection.has_several, searched[job], give)
-        .Run(client, selection.logs[searched[job]]);
+    GrepJob(client, search, options, selection.has_several, searched[job], give)
+        .Run(selection.logs[searched[job]]);
   });
   // Cancel the running searches before the destructor of `jobs` waits for them.
   const absl::Cleanup stop = [&] {
@@ -146,11 +164,14 @@ absl::StatusOr<LogIds> SearchInOrder(Client& client, Selection& selection, FileS
 
 absl::StatusOr<LogIds> PrintMerged(Client& client, const std::vector<SelectedLog>& logs,
                                    FileSearch& search, const MergeOptions& merge,
-                                   LinePrinter& printer) {
+                                   EntryPrinter& entries, LinePrinter& printer) {
   LogIds found;
-  APPENDFS_RETURN_IF_ERROR(MergeByTime(client, logs, search, merge, [&](const LogLine& line) {
+  const auto print = [&](const LogLine& line) {
     found.insert(line.file.log);
     return printer.Print(line);
+  };
+  APPENDFS_RETURN_IF_ERROR(MergeByTime(client, logs, search, merge, [&](const LogLine& match) {
+    return entries.Print(match, print);
   }));
   APPENDFS_RETURN_IF_ERROR(printer.Flush());
   return found;
@@ -179,16 +200,23 @@ absl::StatusOr<NewestLines> FindNewestLines(Client& client, const std::vector<st
       .fail = select.fail};
   APPENDFS_ASSIGN_OR_RETURN(Selection selection, SelectLogs(client, paths, select));
   newest.gaps = std::move(selection.gaps);
+  std::string printed;
   LinePrinter printer(options, selection.has_several, search.matcher(), [&](std::string text) {
-    newest.lines.back() += text;
+    printed += text;
     return absl::OkStatus();
   });
-  const auto keep = [&](const LogLine& line) {
+  EntryPrinter entries = MakeEntryPrinter(client, search, options, merge);
+  const auto keep = [&](const LogLine& line) -> absl::Status {
+    bool has_lines = false;
+    APPENDFS_RETURN_IF_ERROR(entries.Print(line, [&](const LogLine& one) {
+      has_lines = true;
+      return printer.Print(one);
+    }));
+    if (!has_lines) return absl::OkStatus();
     if (!line.time || line.time->written_ms >= select.times.since_ns / 1'000'000) ++newest.in_range;
     if (newest.lines.size() == options.last) newest.lines.pop_front();
-    newest.lines.emplace_back();
-    APPENDFS_RETURN_IF_ERROR(printer.Print(line));
-    return printer.Flush();
+    newest.lines.push_back(std::exchange(printed, {}) + printer.Take());
+    return absl::OkStatus();
   };
   APPENDFS_RETURN_IF_ERROR(MergeByTime(client, std::move(selection.logs), search, merge, keep));
   return newest;
@@ -240,14 +268,20 @@ absl::StatusOr<bool> SearchAndFollow(Client& client, const std::vector<std::stri
   };
   const Selection existing = follower->SelectExisting(paths, select);
   gaps.BeforeResults(existing.gaps);
-  APPENDFS_RETURN_IF_ERROR(PrintMerged(client, existing.logs, search, merge, printer).status());
+  EntryPrinter entries = MakeEntryPrinter(client, search, options, merge);
+  APPENDFS_RETURN_IF_ERROR(
+      PrintMerged(client, existing.logs, search, merge, entries, printer).status());
+  const auto print_line = [&](const LogLine& line) { return printer.Print(line); };
+  follower->ObserveRecords(
+      [&](const FollowedRecord& record) { return entries.Continue(record, print_line); });
   const auto print = [&](const LogLine& line) {
     const uint64_t since_ms = options.search.since_ns / 1'000'000;
     const bool is_early =
         line.time && line.time->second < since_ms / 1000 && line.time->written_ms < since_ms;
-    return is_early ? absl::OkStatus() : printer.Print(line);
+    return is_early ? absl::OkStatus() : entries.Print(line, print_line);
   };
   while (!stop || !stop()) {
+    entries.CloseFiles();
     denied.Flush();
     gaps.AfterResults();
     const absl::Status polled = follower->Poll(std::chrono::seconds(1), print);
@@ -302,10 +336,11 @@ absl::StatusOr<GrepResult> Grep(Client& client, const std::vector<std::string>& 
   APPENDFS_ASSIGN_OR_RETURN(Selection selection, SelectLogs(client, paths, select));
   gaps.BeforeResults(selection.gaps);
   LinePrinter printer(options, selection.has_several, search->matcher(), sink);
-  APPENDFS_ASSIGN_OR_RETURN(const LogIds found,
-                            options.merge
-                                ? PrintMerged(client, selection.logs, *search, merge, printer)
-                                : SearchInOrder(client, selection, *search, options, merge, sink));
+  EntryPrinter entries = MakeEntryPrinter(client, *search, options, merge);
+  APPENDFS_ASSIGN_OR_RETURN(
+      const LogIds found,
+      options.merge ? PrintMerged(client, selection.logs, *search, merge, entries, printer)
+                    : SearchInOrder(client, selection, *search, options, merge, sink));
   result.found = !found.empty();
   if (!select.ReadsLogs() && options.print != GrepOptions::Print::kNothing &&
       !options.hide_unreadable)

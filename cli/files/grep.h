@@ -1,9 +1,11 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "cli/files/entry_reader.h"
 #include "cli/files/file_selector.h"
 #include "cli/support/local_io.h"
 #include "client/appendfs.h"
@@ -31,6 +33,7 @@ struct GrepOptions {
   bool escape_names = false;  // escape file names for a terminal; scripts get the raw names
   bool whole_logs = false;    // as in SelectOptions
   bool lists_gaps = false;    // see GapReport
+  std::optional<EntryRule> entries = std::nullopt;  // if set, print the entries of the matches
 };
 
 struct GrepResult {

@@ -29,6 +29,7 @@ struct GrepArguments {
   std::vector<std::string> patterns, pattern_files, paths, includes, excludes;
   std::string first;  // first positional argument: the pattern, or with -e or -f a path
   std::string color = "auto";
+  std::string entries;  // empty without the option
   TimeOptions times;
   std::optional<uint64_t> max_count;
   std::optional<int64_t> before, after, around, last;
@@ -123,6 +124,26 @@ absl::Status CompleteContext(GrepArguments& grep) {
   return absl::OkStatus();
 }
 
+absl::Status CompleteEntries(GrepArguments& grep) {
+  GrepOptions& options = grep.options;
+  LineSearch& search = options.search;
+  if (grep.entries.empty()) return absl::OkStatus();
+  if (search.only_count || search.invert || options.only_matching || options.separators)
+    return MakeError(v1::INVALID,
+                     "grep: --entries prints the entries that have a match, and cannot be combined "
+                     "with -c, -l, -L, -q, -v, -o, -A, -B or -C");
+  if (grep.max_count && !search.required.empty())
+    return MakeError(v1::INVALID, "grep: with --entries, give either -m or --and");
+  // CLI11 stores "true" for the option without a value.
+  const auto start = grep.entries == "true" ? std::nullopt : std::optional(grep.entries);
+  if (start && !grep.basic && search.syntax.dialect == Dialect::kBasic)
+    APPENDFS_RETURN_IF_ERROR(CheckUnambiguous({*start}));
+  APPENDFS_ASSIGN_OR_RETURN(
+      options.entries, EntryRule::Create(start, search.syntax, std::exchange(search.required, {})));
+  search.positions = true;
+  return absl::OkStatus();
+}
+
 absl::StatusOr<bool> UsesColors(const std::string& when) {
   if (when == "always" || when == "never") return when == "always";
   // CLI11 stores "true" for --color without a value.
@@ -185,6 +206,7 @@ absl::Status Complete(GrepArguments& grep, const Context& context) {
                      "counted; use -b for byte offsets");
   search.since_ns = times.since_ns;
   search.until_ns = times.until_ns;
+  APPENDFS_RETURN_IF_ERROR(CompleteEntries(grep));
   return CheckMerge(grep);
 }
 
@@ -275,7 +297,7 @@ void AddGrepVerb(CLI::App& app, Context& context) {
   add_list("-e,--regexp", grep->patterns,
            "Pattern to search for; may be repeated to match any of them");
   add_list("--and", grep->options.search.required,
-           "Pattern that a line must match too; may be repeated");
+           "Pattern that a line, or with --entries an entry, must match too; may be repeated");
   add_list("-f,--file", grep->pattern_files,
            "Local file with one pattern per line, or - for standard input");
   verb->add_option("-A,--after-context", grep->after, "Print this many lines after each match")
@@ -285,6 +307,9 @@ void AddGrepVerb(CLI::App& app, Context& context) {
   verb->add_option("-C,--context", grep->around,
                    "Print this many lines around each match; also as in -3")
       ->take_last();
+  verb->add_flag("--entries", grep->entries,
+                 "Print the whole entry of each match, such as a message with its stack trace. An "
+                 "entry starts at a line with a time or '{', or as in --entries=PATTERN");
   verb->add_flag("-o,--only-matching", grep->options.only_matching,
                  "Print only the matching parts, each on its own line");
   verb->add_flag("-b,--byte-offset", grep->options.offsets, "Print byte offsets");

@@ -118,6 +118,7 @@ absl::Status MatchFollower::Poll(std::chrono::milliseconds wait, OnMatch on_matc
       if (!since_.Trim(**next)) continue;
       pending_ = *std::move(next);
       if (pending_path_ != pending_->path) pending_path_ = pending_->path;
+      if (observe_) APPENDFS_RETURN_IF_ERROR(observe_(*pending_));
     }
     APPENDFS_RETURN_IF_ERROR(SearchPending(on_match));
     if (pending_) return absl::OkStatus();

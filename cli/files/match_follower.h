@@ -47,6 +47,11 @@ class MatchFollower {
     if (context.is_pending()) contexts_[path] = context;
   }
 
+  // Makes Poll pass all new lines to `observe`, before it searches them. An error ends the poll.
+  void ObserveRecords(std::function<absl::Status(const FollowedRecord&)> observe) {
+    observe_ = std::move(observe);
+  }
+
   using OnMatch = absl::FunctionRef<absl::Status(const LogLine&)>;
   // Waits for new lines, for about `wait`, and reports their matches. An outage is not an error.
   absl::Status Poll(std::chrono::milliseconds wait, OnMatch on_match);
@@ -73,6 +78,7 @@ class MatchFollower {
   PlannedFollower follower_;
   std::vector<FollowTarget> targets_;
   std::optional<UndeliveredHostWatch> hosts_;  // set by SelectExisting
+  std::function<absl::Status(const FollowedRecord&)> observe_;
   std::optional<FollowedRecord> pending_;
   std::string pending_path_;
   std::map<std::string, TrailingContext> contexts_;  // the pending ones, by the path of the log

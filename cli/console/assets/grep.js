@@ -26,6 +26,20 @@ function isNewer(a, b) {
   return a[differing] > b[differing];
 }
 
+// Entries are fetched one at a time, so that they leave connections for the search.
+let entriesFetched = Promise.resolve();
+
+async function addEntry(line, url) {
+  if (!line.isConnected) return;
+  const entry = await fetch(url).then((response) => response.json()).catch((error) => ({ error: error.message }));
+  const { before = [], after = [`The entry could not be read: ${entry.error}`], id } = entry;
+  // The matches of one entry share a row. A later one may have found more lines in a live search.
+  for (const other of line.parentNode?.children ?? []) if (id && other.dataset.entry === id) other.hidden = true;
+  if (id) line.dataset.entry = id;
+  line.lastChild.prepend(before.map((text) => `${text}\n`).join(''));
+  line.lastChild.append(after.map((text) => `\n${text}`).join(''));
+}
+
 function addMatch(results, match) {
   const runs = match.runs ?? match.parts.map((text, i) => ({ text, classes: '', match: i % 2 }));
   const parts = runs.map((run) => Object.assign(element(run.match ? 'mark' : 'span', run.text), { className: run.classes }));
@@ -37,6 +51,7 @@ function addMatch(results, match) {
   const older = [...results.children].find((shown) => isNewer(match.key, keys.get(shown)));
   results.insertBefore(line, older ?? null);
   if (results.children.length > results.dataset.lines) results.lastChild.remove();
+  if (match.entry_link) entriesFetched = entriesFetched.then(() => addEntry(line, match.entry_link));
 }
 
 // Keeps the elements that exist, so that a live search does not take the focus or a click away.

@@ -6,6 +6,7 @@ import fcntl
 import gzip
 import itertools
 import os
+import re
 import subprocess
 import threading
 import time
@@ -241,6 +242,12 @@ def search(world: World, variant: int) -> None:
         due = [line for line in lines_of(path, file.content) if line.startswith(start.encode())]
         is_excused = world.model.log(path).may_be_gone or path in warnings
         require(found.get(path, []) == due or is_excused, "the filter has hidden a line", path)
+    # If each line starts an entry, reading around the matches must add and drop nothing.
+    found, warnings = search_files(world, "--entries=^", f"^{start}")
+    for path, file in files.items():
+        due = [line for line in lines_of(path, file.content) if line.startswith(start.encode())]
+        is_excused = world.model.log(path).may_be_gone or path in warnings
+        require(found.get(path, []) == due or is_excused, "an entry differs from its line", path)
 
 
 @action()
@@ -295,10 +302,25 @@ def check_removal(world: World, host: int, program: Program, path: str, log: Log
             f"{path} of user {log.owner} by user {program.user}")
 
 
+def note_kept_file(world: World, program: Program, path: str) -> None:
+    """A guest's mount gives a file a rotated name, instead of removing or replacing it."""
+    directory, _, name = path.rpartition("/")
+    known = {former for log in world.model.logs for former in log.former_names}
+    with changing_names(world):
+        names = program.call("listdir", directory)
+    kept = {f"{directory}/{one}" for one in names
+            if re.fullmatch(re.escape(name) + r"\.\d{8}T\d{6}Z", one)} - known
+    if kept:
+        note_new_name(world, path)
+        world.model.rename(path, max(kept))
+
+
 def unlink(world: World, host: int, program: Program, path: str) -> None:
-    log = world.model.log(path)
     with changing_names(world, victim=path):
         program.call("unlink", path)
+    if world.is_guest(host):
+        note_kept_file(world, program, path)
+    log = world.model.log(path)
     check_removal(world, host, program, path, log)
     world.model.remove(path, "trash" in world.features)
 
@@ -323,6 +345,8 @@ def rename(world: World, host: int, user: int, path: str, target: str) -> None:
             program.call("rename", path, target)
         if model.log(path) is model.log(target) and not model.log(path).may_expire:
             return
+        if world.is_guest(host):
+            note_kept_file(world, program, target)
         check_removal(world, host, program, target, model.log(target))
         if model.rule("retain", path) and not model.rule("retain", target):
             check_removal(world, host, program, path, model.log(path))

@@ -190,3 +190,20 @@ def test_chart_shows_the_errors_of_an_outage_when_they_happened(
             assert console.lines(q="ERROR", path="/hosts", since=link["since"][0],
                                  until=link["until"][0]) == ["ERROR"]
             assert to_ms(link["until"][0].replace(" +", "+")) <= end * 1000
+
+
+@pytest.mark.slow
+def test_entries_in_a_browser(here: Here, console: Console, browser: Any) -> None:
+    entry = f"14:02:11 failed {MARKUP}\n  at pay (shop.js:3)\n  at payAll (shop.js:9)\n  at main"
+    app_log(here, f"14:02:10 started\n{entry}\n14:02:12 stopped\n")
+    resize(browser, 400)
+    browser.get(urljoin(console.url, f"grep?q=pay&path={here.name}"))
+    wait_until(lambda: "2 matching lines" in shown(browser, "#progress"))
+    browser.find_element("name", "entries").click()
+    browser.find_element("name", "exclude").send_keys("\n")
+    rows = "return [...document.querySelectorAll('#results li')].filter((row) => row.offsetHeight)"
+    wait_until(lambda: browser.execute_script(f"{rows}.map((row) => row.lastChild.innerText)")
+               == [entry])
+    check_page(browser, 400)
+    saved = console.get("download", q="pay", entries="on", path=here.name)[1]
+    assert [line.split("app.log")[1][1:] for line in saved.splitlines()] == entry.splitlines()

@@ -106,4 +106,34 @@ def test_developer(cluster: Cluster, operator: dict[str, str], tmp_path: Path) -
                        script).stdout
     assert [line.split(":")[0] for line in found.splitlines()] == [
         "/web1/shop/app.log", "/web2/shop/app.log"]
+    for path in "/hosts/web2/shop/app.log", "/web2/shop/app.log", "/hosts/*/shop/app.log":
+        assert "9f86d081884c" in laptop.cli("cat", path).stdout
     assert laptop.cli("append", "/web1/shop/app.log", input="line\n", check=False).returncode != 0
+
+
+def test_team_reads_only_its_service(cluster: Cluster, operator: dict[str, str],
+                                     tmp_path: Path) -> None:
+    with Fleet(cluster).host("web3") as host:
+        for service, group in ("shop", "5001"), ("billing", "5002"):
+            run("install", "-d", "-o", "www-data", host.point / service)
+            bash(recipe("team-directory.sh",
+                        {"/mnt/logs/shop": host.point / service, "5001": group}))
+            run(*AS_SERVICE, "sh", "-c", f"umask 027; echo teamwork >> {service}/app.log",
+                cwd=host.point)
+        host.await_drained()
+    bash(recipe("team-invite.sh", {"> token": f"> {tmp_path}/token"}), env=operator)
+    laptop = JoinedHost(cluster, "team")
+    laptop.join((tmp_path / "token").read_text())
+    own = laptop.cli("grep", "-r", "teamwork", "/hosts/*/shop")
+    everywhere = laptop.cli("grep", "-r", "teamwork", "/hosts", check=False)
+    assert own.stdout == everywhere.stdout == "/web3/shop/app.log:teamwork\n"
+    assert "/web3/billing" in everywhere.stderr
+
+
+def test_entries(cluster: Cluster, operator: dict[str, str]) -> None:
+    trace = "14:02:11 failed\nTraceback (most recent call last):\nKeyError: 'id'\n"
+    error = ("14:02:12 [7] ERROR:  duplicate key\n14:02:12 [7] DETAIL:  Key (id)=(1) exists.\n"
+             "14:02:12 [7] STATEMENT:  INSERT INTO orders\n\tVALUES (1)\n")
+    cluster.cli("append", "/hosts/web1/other.log", input=f"{trace}{error}14:02:13 [7] LOG:  up\n")
+    for name, entry in ("entries.sh", trace), ("entries-postgresql.sh", error):
+        assert bash(recipe(name, {"grep -r": "grep -rh"}), env=operator).stdout == entry
