@@ -14,7 +14,7 @@ from harness.here import Here
 from harness.whole_logs import app_log, next_time_argument, write_log
 from tools import daemon, run, wait_until
 
-# Each program logs three entries. The second has a trace, in which `inner` is neither first nor last.
+# Each program logs three entries. The second has a trace, with `inner` in its middle.
 PYTHON = """import datetime, logging
 logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")
 def inner():
