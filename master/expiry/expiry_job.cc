@@ -8,6 +8,8 @@
 
 #include "master/expiry/expiry_clock.h"
 #include "master/expiry/rule_scan.h"
+#include "master/state/rule_patterns.h"
+#include "master/tables/records.h"
 
 namespace appendfs {
 namespace {
@@ -40,14 +42,14 @@ class ExpiryJob::Task final : public RuleTask {
   void OnPolicy(const v1::QuotaRecord& policy) override {
     limit_ = std::max(policy.expiry().each_bytes(),
                       SizeLimitUnderQuota(policy.expiry().above_bytes(), policy.max_bytes()));
-    grown_ += policy.used_bytes() - std::min(policy.used_bytes(), used_);
-    used_ = policy.used_bytes();
-    has_usage_ = policy.used_files() != 0;
+    OnUsage(policy.used_bytes());
+  }
+  void OnUsage(uint64_t bytes) override {
+    grown_ += bytes - std::min(bytes, used_);
+    used_ = bytes;
   }
   // The usage of a quota includes the trash and nested rules, so it is only an upper bound.
   Excess excess() const override {
-    // Nothing is charged to a pattern, so only a scan can tell.
-    if (limit_ != 0 && !has_usage_) return left_ == 0 ? Excess::kPossible : Excess::kLikely;
     if (limit_ == 0 || used_ <= limit_) return Excess::kNone;
     return is_waiting_ || grown_ > limit_ - std::min(limit_, left_) ? Excess::kLikely
                                                                     : Excess::kPossible;
@@ -60,7 +62,14 @@ class ExpiryJob::Task final : public RuleTask {
     const DirectoryExpiry rule{InodeId(policy.directory()), policy.expiry()};
     APPENDFS_ASSIGN_OR_RETURN(const bool is_paused, IsRulePaused(*tables, rule.rule));
     if (is_paused) return absl::OkStatus();
-    grown_ = used_ - std::min(used_, policy.used_bytes());
+    APPENDFS_ASSIGN_OR_RETURN(v1::InodeRecord charged, GetDirectory(*tables, rule.directory));
+    if (IsPattern(charged)) {
+      APPENDFS_ASSIGN_OR_RETURN(charged,
+                                GetDirectory(*tables, InodeId(charged.attributes().parent())));
+    }
+    APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord usage, OwnPolicyOf(*tables, charged));
+    used_ = std::max(used_, usage.used_bytes());
+    grown_ = used_ - usage.used_bytes();
     const uint64_t time_ns = clock_.Now();
     pass_ = Pass{
         .rule = rule,
@@ -170,9 +179,8 @@ class ExpiryJob::Task final : public RuleTask {
   ExpiryClock clock_;
   uint64_t limit_ = 0, used_ = 0;  // bytes, from the latest policy
   uint64_t left_ = 0, grown_ = 0;  // the bytes that the last scan kept, and those added since
-  bool has_usage_ = false;
-  bool is_waiting_ = false;  // the last pass could not remove a file that it had chosen
-  bool has_more_ = false;    // more files were due than the last scan could hold
+  bool is_waiting_ = false;        // the last pass could not remove a file that it had chosen
+  bool has_more_ = false;          // more files were due than the last scan could hold
   std::optional<Pass> pass_;
 };
 

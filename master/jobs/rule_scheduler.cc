@@ -3,6 +3,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <ranges>
 
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
@@ -59,6 +60,16 @@ absl::Status RuleScheduler::Suspend() {
 }
 
 void RuleScheduler::OnPolicy(uint64_t quota, const v1::QuotaRecord& policy) {
+  if (!policy.patterns().empty()) {
+    std::set<InodeId> patterns;
+    for (const v1::RulePattern& pattern : policy.patterns()) patterns.emplace(pattern.inode());
+    for (Rule& rule : rules_ | std::views::values) {
+      if (!patterns.contains(rule.directory)) continue;
+      const RuleTask::Excess before = rule.task->excess();
+      rule.task->OnUsage(policy.used_bytes());
+      if (!rule.task->has_pass() && rule.task->excess() > before) Enqueue(rule);
+    }
+  }
   const uint64_t id = RuleId(policy);
   if (const auto old = rules_.find(quota); old != rules_.end() && old->second.id != id) {
     if (id == 0) source_.on_lifted(old->second.directory);

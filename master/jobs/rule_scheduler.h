@@ -24,6 +24,8 @@ class RuleTask {
   virtual ~RuleTask() = default;
   // Receives the directory's policy at first, and whenever it has changed.
   virtual void OnPolicy(const v1::QuotaRecord&) {}
+  // For the rule of a pattern, to which nothing is charged: receives the usage of its top.
+  virtual void OnUsage(uint64_t /*bytes*/) {}
   virtual Excess excess() const = 0;
   // Returns the monotonic time at which the next pass must start at the latest.
   virtual Duration deadline() const { return Duration::max(); }

@@ -8,6 +8,7 @@
 #include "client/meta/file_status.h"
 #include "client/search/directory_plan.h"
 #include "client/search/file_planner.h"
+#include "common/log_chain.h"
 #include "common/util/crc32c.h"
 #include "master/state/format.h"
 #include "master/state/log_index.h"
