@@ -19,6 +19,7 @@
 #include "cli/console/lazy_client.h"
 #include "cli/console/leader_page_client.h"
 #include "cli/console/verbs.h"
+#include "cli/support/host_paths.h"
 #include "cli/support/json.h"
 #include "cli/support/local_io.h"
 #include "cli/support/renew_key.h"
@@ -29,6 +30,7 @@
 #include "common/interruption.h"
 #include "common/security/identity_file.h"
 #include "common/str_cat.h"
+#include "common/util/path_prefix.h"
 #include "common/web/responses.h"
 #include "common/web/template.h"
 
@@ -134,6 +136,8 @@ LoopbackServer::Response ConsoleRouter::StartSearch(const HttpServer::Query& que
   const absl::StatusOr<Client*> client = files_.Get();
   if (!client.ok())
     return {PlainText(HttpStatusOf(client.status()), FromAbsl(client.status().message()))};
+  std::string& path = request->form.path;
+  path = PathInRoot(path, RootPrefixOf(**client, {path})).value_or(path);
   if (++searches_ > kMaxSearches) {
     --searches_;
     return {PlainText(429, StrCat(kMaxSearches, " searches are running: stop one of them first"))};

@@ -9,7 +9,8 @@ namespace {
 
 constexpr char kTimeNearStart[] = R"(^(\{|(\S(.{0,62}\D)?)??([01]?\d|2[0-3]):[0-5]\d:[0-6]\d))";
 // The message of an exception may quote a time, as in "ValueError: time data '09:15:00'".
-constexpr char kExceptionLine[] = R"(^(Caused by: )?[\w.$]+(Error|Exception): )";
+constexpr char kExceptionLine[] =
+    R"(^(Caused by: |panic: |([\w.$]*(Error|Exception)|(\w+\.)+[A-Z]\w*): \D))";
 constexpr uint64_t kFirstEntryReach = 4 << 10;
 
 }  // namespace

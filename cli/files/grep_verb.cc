@@ -136,7 +136,7 @@ absl::Status CompleteEntries(GrepArguments& grep) {
     return MakeError(v1::INVALID, "grep: with --entries, give either -m or --and");
   // CLI11 stores "true" for the option without a value.
   const auto start = grep.entries == "true" ? std::nullopt : std::optional(grep.entries);
-  if (start && !grep.basic && search.syntax.dialect == Dialect::kBasic)
+  if (start && !grep.basic && (grep.fixed || search.syntax.dialect == Dialect::kBasic))
     APPENDFS_RETURN_IF_ERROR(CheckUnambiguous({*start}));
   APPENDFS_ASSIGN_OR_RETURN(
       options.entries, EntryRule::Create(start, search.syntax, std::exchange(search.required, {})));

@@ -29,17 +29,20 @@ std::string FindRootPrefix(const Context& context, const std::vector<std::string
   if (context.changes_paths && std::ranges::none_of(paths, has_name)) return "";
   const absl::StatusOr<std::unique_ptr<Client>>& client =
       context.connected->emplace(context.Connect());
-  if (!client.ok()) return "";
-  std::string root = (*client)->root_path();
-  if (root.empty()) root = (*client)->reader_root_path();
-  const auto has_root = [&root](const std::string& path) { return IsAtOrBelow(path, root); };
-  if (root.empty() || std::ranges::none_of(paths, has_root) ||
-      !HasReason(FollowWithoutSize(**client, root).status(), v1::NO_ENTRY))
-    return "";
-  return root;
+  return client.ok() ? RootPrefixOf(**client, paths) : "";
 }
 
 }  // namespace
+
+std::string RootPrefixOf(Client& client, const std::vector<std::string>& paths) {
+  std::string root = client.root_path();
+  if (root.empty()) root = client.reader_root_path();
+  const auto has_root = [&root](const std::string& path) { return IsAtOrBelow(path, root); };
+  if (root.empty() || std::ranges::none_of(paths, has_root) ||
+      !HasReason(FollowWithoutSize(client, root).status(), v1::NO_ENTRY))
+    return "";
+  return root;
+}
 
 std::string ToHostPath(const Context& context, const std::string& path) {
   return PathInRoot(path, FindRootPrefix(context, {path})).value_or(path);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "cli/support/context.h"
 
@@ -9,6 +10,9 @@ namespace appendfs::cli {
 // A host sees its directory, such as /hosts/web1, as "/", but operators and `admin top` name its
 // logs by their paths in the cluster. The command accepts both there, and likewise from a
 // developer who can read /hosts.
+
+// Returns the prefix that ToHostPath would remove from some of `paths`, or "".
+std::string RootPrefixOf(Client& client, const std::vector<std::string>& paths);
 
 // Returns `path` below the host's root if it begins with the path of that root in the cluster.
 // Otherwise, and if the host has a directory of that very path, returns it unchanged.

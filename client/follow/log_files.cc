@@ -160,6 +160,11 @@ absl::StatusOr<RecentlyLost> ListRecentlyLost(NameCache& names, InodeId director
   return recent;
 }
 
+// A mount adds a stamp to a rotated name such as "app.2.log", if it may not remove the file.
+bool IsRenamedFrom(std::string_view log, std::string_view name) {
+  return IsRotatedName(log, name) || IsRotatedName(log, WithoutRotationStamp(name));
+}
+
 // Returns the only file of a log, if logrotate has renamed it from `name`.
 absl::StatusOr<std::optional<DirectoryEntry>> FindRenamedFile(NameCache& names, InodeId directory,
                                                               const std::string& name,
@@ -168,7 +173,7 @@ absl::StatusOr<std::optional<DirectoryEntry>> FindRenamedFile(NameCache& names, 
   if (HasReason(entries.status(), v1::NO_ENTRY)) return std::nullopt;
   APPENDFS_RETURN_IF_ERROR(entries.status());
   for (DirectoryEntry& entry : *entries) {
-    if (entry.inode != file || !IsRotatedName(name, entry.name)) continue;
+    if (entry.inode != file || !IsRenamedFrom(name, entry.name)) continue;
     const absl::StatusOr<FileStatus> status =
         entry.status ? *entry.status : names.client().Stat(file);
     if (HasReason(status.status(), v1::NO_ENTRY)) break;
@@ -184,7 +189,7 @@ void AddFormerLog(const std::string& name, const LogFileFinder::Found& found,
   if (found.files.empty()) return;
   const DirectoryEntry& newest = found.files.rbegin()->second;
   const FileStatus& file = *newest.status;
-  const bool has_new_name = !file.rotated && !IsRotatedName(name, newest.name);
+  const bool has_new_name = !file.rotated && !IsRenamedFrom(name, newest.name);
   uint64_t end = 0, end_ns = 0;
   for (const auto& [offset, entry] : found.files) {
     if (has_new_name && !(entry.status->rotated && WithoutRotationStamp(entry.name) == name)) {

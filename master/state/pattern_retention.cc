@@ -1,6 +1,7 @@
 #include "master/state/pattern_retention.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "master/state/directory_policy.h"
@@ -11,70 +12,72 @@
 namespace appendfs {
 namespace {
 
-using Periods = std::pair<uint64_t, uint64_t>;  // of retention and of sealing; 0 for none
-
-Periods PeriodsOf(const v1::QuotaRecord& policy) {
-  return {policy.keep_seconds(), policy.seal_after_seconds()};
+// Returns an empty policy for no id, and for a pattern that has just been deleted.
+absl::StatusOr<v1::QuotaRecord> PolicyOfPattern(const KeyValueReader& tables, InodeId pattern) {
+  APPENDFS_ASSIGN_OR_RETURN(const auto record, FindInode(tables, pattern));
+  return record ? OwnPolicyOf(tables, *record) : v1::QuotaRecord();
 }
 
-absl::StatusOr<Periods> PeriodsOf(const KeyValueReader& tables, InodeId directory) {
-  if (!directory) return Periods();
-  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
-  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, record));
-  return PeriodsOf(policy);
-}
-
-absl::Status CopyPeriods(KeyValueTransaction& tables, InodeId match, Periods before,
-                         Periods after) {
-  if (before == Periods() && after == Periods()) return absl::OkStatus();
-  return ChangePolicy(tables, match, [&](v1::QuotaRecord& policy) {
-    const auto [keep, seal] = PeriodsOf(policy) == before ? Periods() : PeriodsOf(policy);
-    policy.set_keep_seconds(std::max(keep, after.first));
-    policy.set_seal_after_seconds(
-        seal != 0 && (after.second == 0 || seal < after.second) ? seal : after.second);
+absl::Status AddPeriods(KeyValueTransaction& tables, InodeId match,
+                        const v1::QuotaRecord& pattern) {
+  return ChangePolicy(tables, match, [&pattern](v1::QuotaRecord& policy) {
+    policy = WithOwnRetention(std::move(policy));
+    const uint64_t keep = policy.keep_seconds(), seal = policy.seal_after_seconds();
+    if (pattern.keep_seconds() == 0 && (keep != 0 || pattern.seal_after_seconds() == 0)) return;
+    policy.set_own_keep_seconds(keep);
+    policy.set_own_seal_after_seconds(seal);
+    policy.set_keep_seconds(std::max(keep, pattern.keep_seconds()));
+    // As in RetentionFrom, a rule that only seals does not apply to retained files.
+    const uint64_t own = keep == 0 && pattern.keep_seconds() != 0 ? 0 : seal;
+    const uint64_t other = pattern.seal_after_seconds();
+    policy.set_seal_after_seconds(own != 0 && other != 0 ? std::min(own, other) : own + other);
   });
 }
 
 }  // namespace
 
-absl::Status CopyRetentionToMatches(KeyValueTransaction& tables, const v1::InodeRecord& pattern,
-                                    const v1::QuotaRecord& before, const v1::QuotaRecord& after) {
+v1::QuotaRecord WithOwnRetention(v1::QuotaRecord policy) {
+  if (!policy.has_own_keep_seconds()) return policy;
+  policy.set_keep_seconds(policy.own_keep_seconds());
+  policy.set_seal_after_seconds(policy.own_seal_after_seconds());
+  policy.clear_own_keep_seconds();
+  policy.clear_own_seal_after_seconds();
+  return policy;
+}
+
+absl::Status RetainMatches(KeyValueTransaction& tables, const v1::InodeRecord& pattern) {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord rules,
+                            PolicyOfPattern(tables, InodeId(pattern.attributes().inode())));
   APPENDFS_ASSIGN_OR_RETURN(const std::vector<InodeId> matches, AllMatches(tables, pattern));
-  for (const InodeId match : matches)
-    APPENDFS_RETURN_IF_ERROR(CopyPeriods(tables, match, PeriodsOf(before), PeriodsOf(after)));
+  for (const InodeId match : matches) APPENDFS_RETURN_IF_ERROR(AddPeriods(tables, match, rules));
   return absl::OkStatus();
+}
+
+absl::Status RetainByPattern(KeyValueTransaction& tables, const v1::InodeRecord& directory) {
+  APPENDFS_ASSIGN_OR_RETURN(const InodeId pattern, PatternOf(tables, directory));
+  if (!pattern && directory.own_quota() == 0) return absl::OkStatus();
+  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord rules, PolicyOfPattern(tables, pattern));
+  return AddPeriods(tables, InodeId(directory.attributes().inode()), rules);
 }
 
 absl::Status RetainByPatterns(KeyValueTransaction& tables, const v1::InodeRecord& directory) {
   APPENDFS_ASSIGN_OR_RETURN(const uint64_t retained_time, RetentionTime(tables));
   if (retained_time == 0) return absl::OkStatus();
-  const auto retain = [&tables](InodeId match, InodeId pattern) -> absl::Status {
-    APPENDFS_ASSIGN_OR_RETURN(const Periods periods, PeriodsOf(tables, pattern));
-    return match ? CopyPeriods(tables, match, Periods(), periods) : absl::OkStatus();
-  };
-  const InodeId inode(directory.attributes().inode());
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId own, PatternOf(tables, directory));
-  APPENDFS_RETURN_IF_ERROR(retain(inode, own));
+  APPENDFS_RETURN_IF_ERROR(RetainByPattern(tables, directory));
   if (directory.attributes().sealed_bytes() == 0) return absl::OkStatus();
   APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord top,
                             GetDirectory(tables, InodeId(directory.attributes().parent())));
   APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, top));
   for (const v1::RulePattern& entry : policy.patterns()) {
-    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord pattern,
-                              GetDirectory(tables, InodeId(entry.inode())));
-    APPENDFS_ASSIGN_OR_RETURN(const InodeId match, MatchIn(tables, pattern, inode));
-    APPENDFS_RETURN_IF_ERROR(retain(match, InodeId(entry.inode())));
+    APPENDFS_ASSIGN_OR_RETURN(
+        const auto match,
+        FindDentry(tables, InodeId(directory.attributes().inode()), entry.name()));
+    if (!match || match->type() != v1::DIRECTORY) continue;
+    APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord rules,
+                              PolicyOfPattern(tables, InodeId(entry.inode())));
+    APPENDFS_RETURN_IF_ERROR(AddPeriods(tables, InodeId(match->inode()), rules));
   }
   return absl::OkStatus();
-}
-
-absl::StatusOr<bool> HasRetentionOfPattern(const KeyValueReader& tables,
-                                           const v1::InodeRecord& directory) {
-  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, directory));
-  if (PeriodsOf(policy) == Periods()) return false;
-  APPENDFS_ASSIGN_OR_RETURN(const InodeId pattern, PatternOf(tables, directory));
-  APPENDFS_ASSIGN_OR_RETURN(const Periods periods, PeriodsOf(tables, pattern));
-  return periods == PeriodsOf(policy);
 }
 
 }  // namespace appendfs

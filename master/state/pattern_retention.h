@@ -1,5 +1,8 @@
 #pragma once
 
+#include <cstdint>
+
+#include "common/ids.h"
 #include "common/status.h"
 #include "master/tables/kv.h"
 #include "proto/meta_log.pb.h"
@@ -7,19 +10,20 @@
 namespace appendfs {
 
 // The retention of a pattern (rule_patterns.h). Retention must also reach the files that have lost
-// their names, through the quota that they are charged to. So each match gets a copy of the
-// pattern's periods, in the operation that makes it match.
+// their names, through the quota that they are charged to. So the policy of each match has the
+// stricter of its own periods and the pattern's, from the operation that makes it match on.
 
-// Gives the matches the periods of `after`, which were those of `before`. A match that has other
-// periods keeps them as far as they are stricter.
-absl::Status CopyRetentionToMatches(KeyValueTransaction& tables, const v1::InodeRecord& pattern,
-                                    const v1::QuotaRecord& before, const v1::QuotaRecord& after);
+// Returns the policy with only the periods that were set on its own directory.
+v1::QuotaRecord WithOwnRetention(v1::QuotaRecord policy);
+// Returns true if the directory retains files, and only because of a pattern.
+inline bool IsRetainedByPatternOnly(const v1::QuotaRecord& policy) {
+  return policy.keep_seconds() != 0 && WithOwnRetention(policy).keep_seconds() == 0;
+}
 
-// Does the same for a directory that was just created or moved, and for its subdirectories.
+// Each of these brings the periods of some matches up to date: of all matches of a pattern, of one
+// directory, and of a directory that was just created or moved, with its subdirectories.
+absl::Status RetainMatches(KeyValueTransaction& tables, const v1::InodeRecord& pattern);
+absl::Status RetainByPattern(KeyValueTransaction& tables, const v1::InodeRecord& directory);
 absl::Status RetainByPatterns(KeyValueTransaction& tables, const v1::InodeRecord& directory);
-
-// Returns true if the directory has retention or sealing, and just that of its pattern.
-absl::StatusOr<bool> HasRetentionOfPattern(const KeyValueReader& tables,
-                                           const v1::InodeRecord& directory);
 
 }  // namespace appendfs

@@ -10,7 +10,9 @@
 #include "common/util/units.h"
 #include "master/state/directory_policy.h"
 #include "master/state/paths.h"
+#include "master/state/pattern_retention.h"
 #include "master/state/quotas.h"
+#include "master/state/rule_patterns.h"
 #include "master/tables/layout.h"
 #include "master/tables/records.h"
 
@@ -60,6 +62,11 @@ absl::StatusOr<std::vector<InodeId>> RetainingDirectories(const KeyValueReader& 
 }
 
 absl::Status RetainingDirectoryError(const KeyValueReader& tables, InodeId directory) {
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, record));
+  if (IsRetainedByPatternOnly(policy)) {
+    APPENDFS_ASSIGN_OR_RETURN(directory, PatternOf(tables, record));
+  }
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, DirectoryPath(tables, directory));
   return MakeError(v1::NOT_PERMITTED,
                    StrCat("'", path,

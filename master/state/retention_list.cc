@@ -27,10 +27,22 @@ absl::StatusOr<v1::GetRetentionResponse> ListRetention(const KeyValueReader& sna
         tables, [&](uint64_t, const v1::QuotaRecord& rule) { rules.push_back(rule); }));
   } else {
     const InodeId inode = target.inode;
-    APPENDFS_ASSIGN_OR_RETURN(rules, PoliciesFor(tables, inode));
+    APPENDFS_ASSIGN_OR_RETURN(const auto policies, PoliciesFor(tables, inode));
     if (target.owner != inode) {
-      APPENDFS_ASSIGN_OR_RETURN(const auto own, PoliciesFor(tables, target.owner));
-      rules.insert(rules.begin(), own.begin(), own.end());
+      APPENDFS_ASSIGN_OR_RETURN(rules, PoliciesFor(tables, target.owner));
+    }
+    for (const v1::QuotaRecord& policy : policies) {
+      rules.push_back(policy);
+      if (!policy.has_own_keep_seconds()) continue;
+      APPENDFS_ASSIGN_OR_RETURN(const auto match,
+                                GetDirectory(tables, InodeId(policy.directory())));
+      APPENDFS_ASSIGN_OR_RETURN(const InodeId pattern, PatternOf(tables, match));
+      if (!pattern) {  // its host was moved away, and it keeps the sealing period
+        rules.back().clear_own_keep_seconds();
+        continue;
+      }
+      APPENDFS_ASSIGN_OR_RETURN(const auto of_pattern, PoliciesFor(tables, pattern));
+      rules.push_back(of_pattern.front());
     }
     APPENDFS_ASSIGN_OR_RETURN(const std::optional<v1::InodeRecord> record,
                               FindInode(tables, inode));
@@ -44,15 +56,10 @@ absl::StatusOr<v1::GetRetentionResponse> ListRetention(const KeyValueReader& sna
   const bool is_retained = !path.empty() && std::ranges::any_of(rules, [](const auto& rule) {
     return rule.keep_seconds() != 0;
   });
-  for (const v1::QuotaRecord& one : rules) {
+  for (const v1::QuotaRecord& policy : rules) {
+    const v1::QuotaRecord one = WithOwnRetention(policy);
     if (one.keep_seconds() == 0 && (is_retained || one.seal_after_seconds() == 0)) continue;
-    InodeId directory(one.directory());
-    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
-    APPENDFS_ASSIGN_OR_RETURN(const bool is_copy, HasRetentionOfPattern(tables, record));
-    if (is_copy && path.empty()) continue;
-    if (is_copy) {
-      APPENDFS_ASSIGN_OR_RETURN(directory, PatternOf(tables, record));
-    }
+    const InodeId directory(one.directory());
     v1::RetentionInfo& info = *response.add_directories();
     APPENDFS_ASSIGN_OR_RETURN(const std::string name, PathOfDirectory(tables, directory));
     info.set_path(name.empty() ? "/" : name);

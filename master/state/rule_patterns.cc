@@ -84,7 +84,7 @@ absl::StatusOr<InodeId> MatchIn(const KeyValueReader& tables, const v1::InodeRec
 }
 
 absl::StatusOr<std::vector<InodeId>> AllMatches(const KeyValueReader& tables,
-                                                const v1::InodeRecord& pattern) {
+                                                const v1::InodeRecord& pattern, bool* has_files) {
   std::vector<InodeId> matches;
   v1::ReadDirectoryRequest request;
   request.set_inode(pattern.attributes().parent());
@@ -92,9 +92,12 @@ absl::StatusOr<std::vector<InodeId>> AllMatches(const KeyValueReader& tables,
   for (bool is_complete = false; !is_complete;) {
     APPENDFS_ASSIGN_OR_RETURN(const auto page, ReadDirectoryPage(tables, request));
     for (const v1::DirectoryEntry& host : page.entries()) {
-      APPENDFS_ASSIGN_OR_RETURN(const InodeId match,
-                                MatchIn(tables, pattern, InodeId(host.inode())));
-      if (match) matches.push_back(match);
+      APPENDFS_ASSIGN_OR_RETURN(const auto entry,
+                                FindDentry(tables, InodeId(host.inode()), MatchedName(pattern)));
+      if (entry && entry->type() == v1::DIRECTORY)
+        matches.emplace_back(entry->inode());
+      else if (entry && has_files != nullptr)
+        *has_files = true;
       request.set_after(host.name());
     }
     is_complete = page.end() || page.entries().empty();
@@ -158,6 +161,15 @@ absl::StatusOr<RuleTarget> ResolveRuleTarget(const KeyValueReader& tables, std::
                      StrCat("a rule for a pattern needs the cluster version ",
                             layout::kFormatVersion, ": finish the upgrade of all servers"));
   APPENDFS_ASSIGN_OR_RETURN(const InodeId owner, PrepareRuleOwner(*changed, *inode, pattern->name));
+  if (!changed->empty()) {
+    APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(*changed, owner));
+    bool has_files = false;
+    APPENDFS_ASSIGN_OR_RETURN(const auto matches, AllMatches(tables, record, &has_files));
+    if (has_files && matches.empty())
+      return MakeError(v1::NOT_DIRECTORY,
+                       "the pattern matches only files, and rules are set on directories: give the "
+                       "service a directory");
+  }
   return RuleTarget{changed, owner, *inode, std::string(pattern->name)};
 }
 

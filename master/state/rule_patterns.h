@@ -37,8 +37,10 @@ absl::StatusOr<std::vector<v1::InodeRecord>> RuleSources(const KeyValueReader& t
 // Returns the directory that matches `pattern` in the entry `host` of its top, or no id.
 absl::StatusOr<InodeId> MatchIn(const KeyValueReader& tables, const v1::InodeRecord& pattern,
                                 InodeId host);
+// Sets `has_files` if the name is also that of a file or a symlink on some host.
 absl::StatusOr<std::vector<InodeId>> AllMatches(const KeyValueReader& tables,
-                                                const v1::InodeRecord& pattern);
+                                                const v1::InodeRecord& pattern,
+                                                bool* has_files = nullptr);
 
 // Returns the inode whose policy an operation changes: `inode`, or unless `pattern` is empty that
 // pattern of it, which is created if it is new. ChangePolicy must follow.
@@ -54,8 +56,9 @@ struct RuleTarget {
   InodeId inode;                                 // this and the next are for PrepareRuleOwner
   std::string pattern;
 };
-// `tables` must outlive the result. Errors: those of ResolvePath, INVALID for another kind of
-// pattern, and VERSION_MISMATCH for a pattern before the cluster version is raised.
+// `tables` must outlive the result. Errors: those of ResolvePath, NOT_DIRECTORY for a new pattern
+// that matches only files, INVALID for another kind of pattern, and VERSION_MISMATCH for a pattern
+// before the cluster version is raised.
 absl::StatusOr<RuleTarget> ResolveRuleTarget(const KeyValueReader& tables, std::string_view path);
 
 }  // namespace appendfs

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_join.h"
 #include "common/activity_text.h"
+#include "common/rule_pattern.h"
 #include "common/str_cat.h"
 #include "common/util/plural.h"
 #include "common/util/spool_text.h"
@@ -30,7 +31,9 @@ Html UseOf(uint64_t used, uint64_t limit, std::string (*show)(uint64_t)) {
 }
 
 Html RulePath(const std::string& path, const std::string& problem) {
-  Html html = PathLink(path, HtmlOf("<bdi>"_html, path, "</bdi>"_html));
+  const auto pattern = ParseRulePattern(path);
+  Html html = PathLink(pattern ? std::string(pattern->top) : path,
+                       HtmlOf("<bdi>"_html, path, "</bdi>"_html));
   if (!problem.empty()) html << "<br><i class=\"odd\"><bdi>"_html << problem << "</bdi></i>"_html;
   return html;
 }

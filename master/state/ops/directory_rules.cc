@@ -10,6 +10,7 @@
 #include "master/state/directory_policy.h"
 #include "master/state/expiry_rules.h"
 #include "master/state/paths.h"
+#include "master/state/pattern_retention.h"
 #include "master/state/quotas.h"
 #include "master/state/rotation_rules.h"
 #include "master/tables/layout.h"
@@ -69,7 +70,7 @@ absl::StatusOr<std::string> RestoreRules(Operation& operation, const v1::InodeRe
            !ListRules(quota.record).empty();
   });
   if (retired == quotas.end()) return "";
-  v1::QuotaRecord rules = retired->record;
+  v1::QuotaRecord rules = WithOwnRetention(retired->record);
   APPENDFS_ASSIGN_OR_RETURN(const v1::ArchiveRecord archive, GetArchiveRecord(tables));
   if (archive.marks().empty()) rules.clear_archive();  // after `appendfs archive forget`
   if (rules.has_expiry()) {
@@ -87,13 +88,15 @@ absl::StatusOr<std::string> RestoreRules(Operation& operation, const v1::InodeRe
     policy.set_only_rules(rules.only_rules());
     policy.set_max_bytes(rules.max_bytes());
     policy.set_max_files(rules.max_files());
-    if (policy.keep_seconds() == 0 && rules.seal_after_seconds() != 0)  // see RetainByPatterns
-      policy.set_seal_after_seconds(rules.seal_after_seconds());
+    policy = WithOwnRetention(std::move(policy));
+    policy.set_seal_after_seconds(rules.seal_after_seconds());
     if (rules.has_compression()) policy.set_compression(rules.compression());
     if (rules.has_expiry()) *policy.mutable_expiry() = rules.expiry();
     if (rules.has_rotation()) *policy.mutable_rotation() = rules.rotation();
     if (rules.has_archive()) *policy.mutable_archive() = rules.archive();
   }));
+  APPENDFS_ASSIGN_OR_RETURN(const v1::InodeRecord record, GetDirectory(tables, directory));
+  APPENDFS_RETURN_IF_ERROR(RetainByPattern(tables, record));
   return ListRules(rules);
 }
 

@@ -73,10 +73,9 @@ absl::StatusOr<bool> RemoveIfEmptied(Operation& operation, const v1::ExpireOp::F
   APPENDFS_ASSIGN_OR_RETURN(const bool is_retired, BelongsToRetiredHost(tables, inode));
   if (!is_retired || !CheckEmpty(directory).ok()) return false;
   // A pattern gives its retention to the next directory of this name too.
-  APPENDFS_ASSIGN_OR_RETURN(const bool is_replaceable, HasRetentionOfPattern(tables, directory));
   APPENDFS_ASSIGN_OR_RETURN(const v1::QuotaRecord policy, OwnPolicyOf(tables, directory));
-  if (!(is_replaceable && policy.patterns().empty()) && !CheckMayMove(tables, inode).ok())
-    return false;
+  const bool is_replaceable = IsRetainedByPatternOnly(policy) && policy.patterns().empty();
+  if (!is_replaceable && !CheckMayMove(tables, inode).ok()) return false;
   APPENDFS_RETURN_IF_ERROR(RemoveName(operation, parent, entry.name(), {inode, v1::DIRECTORY}));
   APPENDFS_RETURN_IF_ERROR(DropLink(operation, inode, parent, entry.name()));
   return true;

@@ -54,11 +54,12 @@ absl::Status UpdateMoved(Operation& operation, InodeId inode, const RenameSide& 
   if (is_directory) {
     attributes.set_parent(side.parent.value());
     // Its name decides which pattern it matches.
-    for (const std::string& name : {request.name(), request.new_name(), side.name}) {
+    for (const std::string& name : {request.name(), request.new_name()}) {
       record.set_name(name);
       APPENDFS_ASSIGN_OR_RETURN(const InodeId pattern, PatternOf(operation.tables, record));
       changes_rules |= bool(pattern);
     }
+    record.set_name(side.name);
   } else {
     record.set_directory(side.parent.value());
   }

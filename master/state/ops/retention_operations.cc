@@ -59,7 +59,7 @@ absl::Status ApplySetRetention(const v1::SetRetentionOp& request, Operation& ope
   APPENDFS_ASSIGN_OR_RETURN(const std::string path, PathOfDirectory(operation.tables, directory));
   v1::QuotaRecord before, after;
   APPENDFS_RETURN_IF_ERROR(ChangePolicy(operation.tables, directory, [&](v1::QuotaRecord& rules) {
-    before = rules;
+    before = rules = WithOwnRetention(std::move(rules));
     if (request.has_keep_seconds()) rules.set_keep_seconds(request.keep_seconds());
     if (request.has_seal_after_seconds())
       rules.set_seal_after_seconds(request.seal_after_seconds());
@@ -75,8 +75,8 @@ absl::Status ApplySetRetention(const v1::SetRetentionOp& request, Operation& ope
                                                ", and only root on the leading master can weaken "
                                                "that: run the command there with --local"));
   }
-  if (IsPattern(owner))
-    APPENDFS_RETURN_IF_ERROR(CopyRetentionToMatches(operation.tables, owner, before, after));
+  APPENDFS_RETURN_IF_ERROR(IsPattern(owner) ? RetainMatches(operation.tables, owner)
+                                            : RetainByPattern(operation.tables, owner));
   if (after.keep_seconds() == 0 && after.seal_after_seconds() == 0) return absl::OkStatus();
   return StartRetentionClock(operation.tables);
 }

@@ -113,7 +113,7 @@ def test_retention_covers_every_way_to_match(here: Here) -> None:
     top, auth = here.m / "hosts", f"{here.name}/hosts/*/auth"
     for name in "hosts/old/auth", "hosts/own/auth", "hosts/renamed/new", "moved/auth", "hosts/x/y":
         add_log(here, f"{name}/a", 1)
-    here.cluster.cli("retain", f"{here.name}/hosts/own/auth", "3d", "--yes")
+    here.cluster.cli("retain", f"{here.name}/hosts/own/auth", "30h", "--yes")
     here.cluster.cli("retain", auth, "1d", "--yes")
     add_log(here, "hosts/later/auth/a", 1)
     (top / "renamed/new").rename(top / "renamed/auth")
@@ -126,13 +126,22 @@ def test_retention_covers_every_way_to_match(here: Here) -> None:
         with fails_with(errno.EPERM):
             (top / host / "auth").rename(top / host / "other")
     (top / "x/y/a").unlink()
-    assert {path: one["keep_seconds"] // 86400 for path, one in rules(here, "retain").items()} == {
-        "/hosts/*/auth": 2, "/hosts/own/auth": 3}
+    assert {path: one["keep_seconds"] // 3600 for path, one in rules(here, "retain").items()} == {
+        "/hosts/*/auth": 48, "/hosts/own/auth": 30}
     assert list(rules(here, "retain", f"{here.name}/hosts/later/auth/a")) == ["/hosts/*/auth"]
     assert "--local" in here.cluster.cli("retain", auth, "1d", check=False).stderr
     as_root(here.cluster, "retain", auth, "off")
     assert list(rules(here, "retain")) == ["/hosts/own/auth"]
     (top / "later/auth/a").unlink()
+    with fails_with(errno.EPERM):
+        (top / "own/auth/a").unlink()
+
+
+def test_pattern_for_a_file_is_refused(here: Here) -> None:
+    add_log(here, "web1/auth.log", 1)
+    for verb, *options in ("expire", "--after=1d"), ("rotate", "--every=1d"), ("retain", "1d"):
+        refused = here.cluster.cli(verb, f"{here.name}/*/auth.log", *options, check=False)
+        assert refused.returncode and "rules are set on directories" in refused.stderr
 
 
 @pytest.mark.parametrize("pattern", ["*", "*/auth/sub", "web*/auth", "*/*", "*/a*"])

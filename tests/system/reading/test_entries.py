@@ -22,8 +22,8 @@ def inner():
 logging.error("first")
 try:
     try: inner()
-    except ValueError as error: raise RuntimeError("at 10:15:30") from error
-except RuntimeError: logging.exception("second")
+    except ValueError as error: raise Exception("at 10:15:30") from error
+except Exception: logging.exception("second")
 logging.error("third")"""
 JAVA = """import java.util.logging.*;
 public class Main {
@@ -42,7 +42,10 @@ func main() { log.Print("first"); inner(); log.Print("third") }"""
 NODE = """const log = (...words) => console.error(new Date().toISOString(), ...words);
 function inner() { require('fs').readFileSync('/missing'); }
 log('first');
-try { inner(); } catch (error) { log('second', new Error('failed', { cause: error })); }
+try { inner(); } catch (error) {
+  log('second');
+  console.error(new Error('at 10:15:30', { cause: error }));
+}
 log('third');"""
 PROGRAMS = {
     "main.py": (PYTHON, sys.executable), "Main.java": (JAVA, "java"),

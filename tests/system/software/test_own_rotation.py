@@ -78,10 +78,13 @@ def test_log_with_a_time_range_includes_what_was_removed(
     for text in "removed\n", "removed again\n":
         append_synced(log, text)
         log.unlink()
+    append_synced(log, "numbered\n")
+    log.rename(directory / "app.1.log").unlink()  # as spdlog names it
     append_synced(log, "current\n")
     host.await_drained()
     found = cluster.cli("grep", "-h", "--since", "1h", "", path)
-    assert (found.stdout, found.stderr) == ("rotated\nremoved\nremoved again\ncurrent\n", "")
+    assert found.stdout == "rotated\nremoved\nremoved again\nnumbered\ncurrent\n"
+    assert found.stderr == ""
 
 
 def test_sed_and_gzip_keep_the_original(directory: Path) -> None:

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from cluster import STAGE, Cluster, environment
+from harness.console import console_of
 from harness.fleet import AS_SERVICE, SERVICE, Fleet, service_path
 from harness.joined_host import JoinedHost
 from harness.logs import rotate
@@ -128,6 +129,8 @@ def test_team_reads_only_its_service(cluster: Cluster, operator: dict[str, str],
     everywhere = laptop.cli("grep", "-r", "teamwork", "/hosts", check=False)
     assert own.stdout == everywhere.stdout == "/web3/shop/app.log:teamwork\n"
     assert "/web3/billing" in everywhere.stderr
+    with console_of(cluster.master, {"APPENDFS_CONFIG_DIR": f"{laptop.disk}/etc"}) as console:
+        assert console.lines(q="teamwork", path="/hosts/*/shop") == ["teamwork"]
 
 
 def test_entries(cluster: Cluster, operator: dict[str, str]) -> None:
