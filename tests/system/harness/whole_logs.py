@@ -23,6 +23,13 @@ def app_log(here: Here, *files: str) -> str:
     return write_log(here.cluster, f"{here.name}/app.log", *files)
 
 
+def add_log(here: Here, name: str, kib: int) -> None:
+    path = f"{here.name}/{name}"
+    here.cluster.cli("mkdir", "-p", path.rpartition("/")[0])
+    here.cluster.cli("append", path, input=("x" * 1023 + "\n") * kib)
+    here.cluster.cli("seal", path)
+
+
 def rotated(here: Here) -> list[Path]:
     return sorted(here.m.glob("app.log.*Z"))
 

@@ -9,16 +9,10 @@ from cluster import PATIENCE, Cluster
 from harness.fleet import TOP, readme_fleet
 from harness.here import Here
 from harness.logs import append_synced, rotated_files
+from harness.whole_logs import add_log
 from tools import wait_until
 
 KIB = "x" * 1023 + "\n"
-
-
-def add_log(here: Here, name: str, kib: int) -> None:
-    path = f"{here.name}/{name}"
-    here.cluster.cli("mkdir", "-p", path.rpartition("/")[0])
-    here.cluster.cli("append", path, input=KIB * kib)
-    here.cluster.cli("seal", path)
 
 
 def rule_of(here: Here, verb: str, path: str) -> dict[str, Any]:

@@ -7,11 +7,10 @@ from typing import Any
 
 import pytest
 
-from cluster import PATIENCE, STAGE
+from cluster import APPENDFS, PATIENCE, STAGE, environment
 from harness.here import Here
 from harness.logs import append_synced, rotated_files
-from operations.test_host_limits import add_log
-from security.test_retention import as_root
+from harness.whole_logs import add_log
 from tools import fails_with, run, wait_until
 
 
@@ -130,7 +129,8 @@ def test_retention_covers_every_way_to_match(here: Here) -> None:
         "/hosts/*/auth": 48, "/hosts/own/auth": 30}
     assert list(rules(here, "retain", f"{here.name}/hosts/later/auth/a")) == ["/hosts/*/auth"]
     assert "--local" in here.cluster.cli("retain", auth, "1d", check=False).stderr
-    as_root(here.cluster, "retain", auth, "off")
+    socket = f"unix:{here.cluster.process('master')['data_dir']}/admin.sock"
+    run(APPENDFS, "retain", auth, "off", env=environment(APPENDFS_MASTER=socket))
     assert list(rules(here, "retain")) == ["/hosts/own/auth"]
     (top / "later/auth/a").unlink()
     with fails_with(errno.EPERM):
