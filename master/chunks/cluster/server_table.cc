@@ -51,7 +51,8 @@ PlacementCandidate CandidateOf(const ServerState& server, Duration now) {
           .open_chunks = server.open_chunks,
           .primaries = server.primaries,
           // A server that is about to go down is treated like a suspect.
-          .suspect = now < server.suspect_until || server.InMaintenance(now) || server.draining ||
+          .suspect = now < server.suspect_until ||
+                     (server.InMaintenance(now) && !server.has_returned) || server.draining ||
                      !server.reachability.error.empty() || server.links.is_isolated(),
           .domain = server.domain_ids,
           .busy = server.pressure && (server.pressure->append_byte_rate() >= kBusyBytesPerSecond ||
@@ -146,6 +147,7 @@ ServerTable::Registration ServerTable::Register(ServerId id, const v1::RegisterR
   server.mark = result.marks_reused ? uint8_t{1} : static_cast<uint8_t>(server.mark + 1);
   server.alive = true;
   server.reported = server.report_checked = false;
+  server.has_returned = true;
   server.declared_dead = false;
   server.last_contact = server.steady_since = now;
   server.suspect_until = {};
@@ -284,6 +286,7 @@ void ServerTable::SetDrainedDisks(ServerId id, const v1::DiskIds& disks) {
 
 void ServerTable::SetMaintenance(ServerId id, std::optional<Duration> until) {
   Ensure(id).maintenance = until;
+  Ensure(id).has_returned = false;
 }
 
 bool ServerTable::RecordLag(ServerId id, Duration now) {

@@ -68,6 +68,7 @@ struct ServerState {
   std::vector<uint64_t> drained_disks;
   // The end of the server's maintenance. Until then it may be down without causing re-replication.
   std::optional<Duration> maintenance;
+  bool has_returned = false;  // it has registered since its maintenance began
 
   // Whether the master can reach the server. Heartbeats prove only the other direction, so the
   // master probes the server periodically.

@@ -58,3 +58,19 @@ def test_disk_that_cannot_be_drained(make_cluster):
 
     refused(4, "no other data directory", disk["directory"])
     refused(3, "admin disks", "/nowhere")
+
+
+@pytest.mark.slow
+def test_replaced_disk_is_filled_before_the_maintenance_ends(make_cluster, tmp_path):
+    cluster = make_cluster(disks=2, mounts=0)
+    for i in range(8):
+        cluster.cli("append", f"/{i}.log", input="line\n")
+        cluster.cli("seal", f"/{i}.log")
+    wait_until(lambda: all(disk["chunks"] for disk in disks_of(cluster, "cs2")))
+    cluster.cli("admin", "maintenance", server_id(cluster, "cs2"), "--for", "30m")
+    cluster.kill("cs2", "TERM")
+    move(cluster.dir / "cs2.disk2", tmp_path / "failed")
+    (cluster.dir / "cs2.disk2").mkdir()
+    cluster.restart("cs2")
+    wait_until(lambda: cluster.json("admin", "repair")["copied_chunks"] > 0)
+    cluster.wait_healthy(60)
