@@ -4,9 +4,11 @@ import json
 import re
 from pathlib import Path
 
-from operations.scrape import metrics
+import pytest
+
+from operations.scrape import PROMETHEUS, metrics
 from ports import free_port
-from tools import wait_until
+from tools import run, wait_until
 
 PACKAGING = Path(__file__).resolve().parents[3] / "packaging"
 
@@ -45,3 +47,18 @@ def test_rates_survive_a_missed_scrape_at_the_default_interval():
     dashboard = (PACKAGING / "grafana" / "appendfs.json").read_text(encoding="utf-8")
     windows = re.findall(r"rate\(.*?\[(.*?)\]", dashboard)
     assert windows and all(int(window.removesuffix("m")) >= 4 for window in windows)
+
+
+@pytest.mark.skipif(not PROMETHEUS.exists(), reason="Prometheus is not unpacked: run ./dev setup")
+def test_panels_for_now_do_not_show_an_old_value(tmp_path: Path) -> None:
+    dashboard = json.loads((PACKAGING / "grafana" / "appendfs.json").read_text(encoding="utf-8"))
+    panels = {panel["title"]: panel for panel in dashboard["panels"] if panel["type"] == "stat"}
+    assert all(panel["targets"][0]["instant"] for panel in panels.values())
+    series = 'appendfs_cluster_health{health="ok"}'
+    (tmp_path / "case.yaml").write_text(json.dumps({"tests": [{
+        "interval": "1m", "input_series": [{"series": series, "values": "1 1 stale"}],
+        "promql_expr_test": [
+            {"expr": panels["Health"]["targets"][0]["expr"], "eval_time": time,
+             "exp_samples": [{"labels": labels, "value": 1}]}
+            for time, labels in (("1m", series), ("3m", '{health="no leader"}'))]}]}))
+    run(PROMETHEUS / "promtool", "test", "rules", tmp_path / "case.yaml")
