@@ -62,7 +62,6 @@ Json ToJson(const Usage& usage) {
   Json json;
   AddBytes(json, "path", usage.path);
   json["bytes"] = usage.bytes;
-  json["stored_bytes"] = usage.stored_bytes();
   json["files"] = usage.files;
   return json;
 }
@@ -78,8 +77,8 @@ ExitCode ShowUsage(const Context& context, const UsageArguments& arguments) {
   const std::vector<std::string> paths =
       arguments.paths.empty() ? std::vector<std::string>{"/"} : arguments.paths;
   const uint32_t depth = arguments.sum ? 0 : arguments.depth;
-  Table table("rrl");
-  table.Add({"LENGTH", "STORED", "PATH"});
+  Table table("rl");
+  table.Add({"LENGTH", "PATH"});
   const auto size = [&arguments](uint64_t bytes) {
     return arguments.human ? HumanBytes(bytes) : StrCat(BlocksOf(bytes, arguments.block_bytes));
   };
@@ -93,8 +92,7 @@ ExitCode ShowUsage(const Context& context, const UsageArguments& arguments) {
                                   MeasureUsage(client, path, depth, report, arguments.all));
         any = true;
         total.bytes += found.back().bytes;
-        for (const Usage& usage : found)
-          table.Add({size(usage.bytes), size(usage.stored_bytes()), PrintableName(usage.path)});
+        for (const Usage& usage : found) table.Add({size(usage.bytes), PrintableName(usage.path)});
         if (!output.json) return absl::OkStatus();
         Json json = ToJson(found.back());
         if (depth > 0) json["directories"] = Json::array();
@@ -104,14 +102,12 @@ ExitCode ShowUsage(const Context& context, const UsageArguments& arguments) {
         output.out << ToPrettyText(json) << "\n";
         return absl::OkStatus();
       });
-  if (arguments.total) table.Add({size(total.bytes), size(total.stored_bytes()), total.path});
+  if (arguments.total) table.Add({size(total.bytes), total.path});
   if (any && !context.json) std::cout << table.Render() << std::flush;
   return failures.EndWith(code);
 }
 
 }  // namespace
-
-uint64_t Usage::stored_bytes() const { return bytes * kReplicationFactor; }
 
 absl::StatusOr<std::vector<Usage>> MeasureUsage(
     Client& client, const std::string& path, uint32_t depth,
@@ -129,7 +125,7 @@ absl::StatusOr<std::vector<Usage>> MeasureUsage(
 
 void AddUsageVerb(CLI::App& app, Context& context) {
   auto usage = std::make_shared<UsageArguments>();
-  CLI::App* verb = AddVerb(app, context, "du", "Show the space used by directories",
+  CLI::App* verb = AddVerb(app, context, "du", "Show the total length of the files in directories",
                            [&context, usage] { return ShowUsage(context, *usage); });
   verb->set_help_flag("--help", "Print this help message and exit");
   CLI::Option* sum =

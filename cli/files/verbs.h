@@ -37,8 +37,6 @@ struct Usage {
   uint64_t bytes = 0;  // sum of the file lengths in the tree
   uint64_t files = 0;  // number of entries other than directories
   bool is_directory = true;
-  // Returns the size including all three replicas.
-  uint64_t stored_bytes() const;
 };
 
 // Returns the usage of the directories at most `depth` levels below `path`, in post-order, so

@@ -85,7 +85,6 @@ TEST_F(Trees, Usage_CountsEachFileOnce) {
   EXPECT_EQ(usage->front().path, "/d/e");
   EXPECT_EQ(usage->back().path, "/d");
   EXPECT_EQ(usage->back().bytes, 8u);
-  EXPECT_EQ(usage->back().stored_bytes(), 24u);
   EXPECT_EQ(usage->back().files, 3u);
   EXPECT_EQ(MeasureUsage(client_, "/d", 0, RecordErrors())->size(), 1u);
   EXPECT_EQ(MeasureUsage(client_, "/d/a", 0, RecordErrors())->front().bytes, 5u);

@@ -240,12 +240,10 @@ def test_du_and_ls_of_a_tree(here: Here, cli: Cli) -> None:
     os.link(here.m / "t" / "f", here.m / "t" / "sub" / "same")
     top = f"{here.name}/t"
     rows = [line.split() for line in cli("du", top).stdout.splitlines()]
-    assert rows == [
-        ["LENGTH", "STORED", "PATH"], ["1000", "3000", f"{top}/sub"], ["4000", "12000", top],
-    ]
-    assert cli("du", "-sh", top).stdout.splitlines()[1].split() == ["3.9K", "12K", top]
+    assert rows == [["LENGTH", "PATH"], ["1000", f"{top}/sub"], ["4000", top]]
+    assert cli("du", "-sh", top).stdout.splitlines()[1].split() == ["3.9K", top]
     told = here.cluster.json("du", top)
-    assert (told["bytes"], told["stored_bytes"], told["files"]) == (4000, 12000, 2)
+    assert (told["bytes"], told["files"]) == (4000, 2)
     assert [below["path"] for below in told["directories"]] == [f"{top}/sub"]
     assert cli("ls", "-R", top).stdout == f"{top}:\nf\nsub\n\n{top}/sub:\ng\nsame\n"
     paths = [one["path"] for one in here.cluster.json("ls", "-R", top)]
