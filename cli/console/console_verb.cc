@@ -81,7 +81,7 @@ class ConsoleRouter {
   LazyClient& files_;
   const Clock& clock_;
   Interruption shutdown_;
-  std::atomic<int> searches_ = 0;  // the number of searches in progress
+  std::atomic<int> searches_ = 0, downloads_ = 0;  // in progress
 };
 
 HttpServer::Page PlainText(int status, std::string_view text) {
@@ -138,13 +138,17 @@ LoopbackServer::Response ConsoleRouter::StartSearch(const HttpServer::Query& que
     return {PlainText(HttpStatusOf(client.status()), FromAbsl(client.status().message()))};
   std::string& path = request->form.path;
   path = PathInRoot(path, RootPrefixOf(**client, {path})).value_or(path);
-  if (++searches_ > kMaxSearches) {
-    --searches_;
-    return {PlainText(429, StrCat(kMaxSearches, " searches are running: stop one of them first"))};
+  // A browser shows no reason for a refused download, so live searches must not cause that.
+  constexpr bool kIsDownload = std::is_same_v<Stream, DownloadStream>;
+  std::atomic<int>& running = kIsDownload ? downloads_ : searches_;
+  if (++running > kMaxSearches) {
+    --running;
+    return {PlainText(429, StrCat(kMaxSearches, kIsDownload ? " downloads" : " searches",
+                                  " are running: stop one of them first"))};
   }
-  const auto end_search = [this](ResponseStream* stream) {
+  const auto end_search = [&running](ResponseStream* stream) {
     delete stream;
-    --searches_;
+    --running;
   };
   return {{200, content_type, ""},
           std::shared_ptr<ResponseStream>(new Stream(**client, *std::move(request)), end_search)};

@@ -54,7 +54,7 @@ std::string GrepForm::RequiredField(size_t index) {
 
 GrepForm GrepForm::FromQuery(const HttpServer::Query& query) {
   return {.pattern = ValueOf(query, "q"),
-          .path = PathOf(query),
+          .path = PathOf({{"path", TrimmedValueOf(query, "path")}}),
           .names = TrimmedValueOf(query, "names"),
           .since = TrimmedValueOf(query, "since"),
           .until = TrimmedValueOf(query, "until"),
@@ -64,7 +64,8 @@ GrepForm GrepForm::FromQuery(const HttpServer::Query& query) {
           .before = ValueOf(query, "before"),
           .excluded = ValueOf(query, "exclude"),
           .required = RequiredOf(query),
-          .shows_entries = query.contains("entries")};
+          .shows_entries = query.contains("entries"),
+          .is_submitted = query.contains("q")};
 }
 
 std::string GrepForm::ToQuery() const {

@@ -27,8 +27,8 @@ struct GrepForm {
   absl::StatusOr<GrepRequest> ToRequest(uint64_t now_ns) const;
   // Returns false if the form does not ask for a search yet.
   bool IsFilledIn() const {
-    return !pattern.empty() || !required.empty() || !excluded.empty() || !since.empty() ||
-           !until.empty() || is_live;
+    return is_submitted || !pattern.empty() || !required.empty() || !excluded.empty() ||
+           !since.empty() || !until.empty() || is_live;
   }
 
   std::string pattern;       // empty matches every line
@@ -42,6 +42,7 @@ struct GrepForm {
   std::string excluded;  // hides the lines that match it; read like `pattern`
   std::vector<std::string> required = {};  // lines must match these too; none is empty
   bool shows_entries = false;              // show the entry around each matching line
+  bool is_submitted = false;               // unlike a link that only fills in the path
 };
 
 // A search in the files at or below the form's path.

@@ -31,7 +31,7 @@ Html RenderForm(const GrepForm& form) {
     required << TextField("And"_html, HtmlOf("name=\""_html, GrepForm::RequiredField(i), "\""_html),
                           i < form.required.size() ? form.required[i] : "");
   return HtmlOf(
-      "<form class=\"grep\" action=\"grep\">"_html,
+      "<form class=\"grep\" action=\"grep\" autocomplete=\"off\">"_html,
       TextField("Text"_html, form.IsFilledIn() ? "name=\"q\""_html : "name=\"q\" autofocus"_html,
                 form.pattern, /*is_wide=*/true),
       required, TextField("Exclude lines with"_html, "name=\"exclude\""_html, form.excluded),

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <deque>
 #include <memory>
+#include <span>
 #include <utility>
 
 #include "absl/strings/str_format.h"
@@ -55,12 +56,19 @@ Json SnippetFields(std::string_view line, const LineMatcher& matcher) {
 void AddDirectoryCounts(const std::map<std::string, uint64_t>& logs, GrepForm form, Json& event) {
   const std::vector<std::string> searched = absl::StrSplit(form.path, '/', absl::SkipEmpty());
   const auto wildcard = std::ranges::find_if(searched, HasWildcard);
-  const auto depth = static_cast<size_t>(wildcard - searched.begin());
-  std::map<std::string, uint64_t> sums;
-  for (const auto& [path, count] : logs) {
-    const std::vector<std::string> names = absl::StrSplit(path, '/', absl::SkipEmpty());
-    if (names.size() > depth + 1) sums[names[depth]] += count;
-  }
+  const auto sum_at = [&](size_t levels) {
+    const size_t depth = static_cast<size_t>(wildcard - searched.begin());
+    std::map<std::string, uint64_t> sums;
+    for (const auto& [path, count] : logs) {
+      const std::vector<std::string> names = absl::StrSplit(path, '/', absl::SkipEmpty());
+      if (names.size() > depth + levels)
+        sums[absl::StrJoin(std::span(names).subspan(depth, levels), "/")] += count;
+    }
+    return sums;
+  };
+  std::map<std::string, uint64_t> sums = sum_at(1);
+  // An operator's root has only /hosts.
+  if (searched.empty() && sums.size() == 1 && !sum_at(2).empty()) sums = sum_at(2);
   std::vector<std::pair<std::string, uint64_t>> top(sums.begin(), sums.end());
   std::ranges::stable_sort(top, std::greater(), [](const auto& one) { return one.second; });
   top.resize(std::min(top.size(), GrepStream::kMaxListedFiles));

@@ -52,6 +52,11 @@ std::vector<std::string> DoubtsAboutRange(const std::string& since, const std::s
                             "includes both; add a zone or an offset, as in '02:30 +01:00'"));
     break;
   }
+  if (const auto start = ParseTimeNs(since, now_ns);
+      start.ok() && start == ParseTimeNs(until, now_ns, RepeatedTime::kLast))
+    doubts.push_back(
+        "the time range is empty, because it ends where it starts; for a whole minute, write the "
+        "next one as its end");
   std::erase(doubts, "");
   return doubts;
 }

@@ -1,5 +1,10 @@
 #include "common/http/loopback_server.h"
 
+#include <arpa/inet.h>
+#include <sys/socket.h>
+
+#include <cstdlib>
+#include <filesystem>
 #include <string_view>
 #include <utility>
 
@@ -15,6 +20,23 @@ namespace {
 
 // A browser opens up to six connections, and a handler may outlast the request that it serves.
 constexpr int kLoopbackThreads = 16;
+// A user may pause a download, or read it in a pager.
+constexpr int kMaxPauseSeconds = 24 * 3600;
+
+// Makes the writes of all connections to `port` fail. httplib would wait for those that are paused,
+// and does not reveal their sockets.
+void ShutDownConnections(int port) {
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", error)) {
+    const int fd = std::atoi(entry.path().filename().c_str());
+    sockaddr_in own{}, peer{};
+    socklen_t size = sizeof own;
+    if (getsockname(fd, reinterpret_cast<sockaddr*>(&own), &size) == 0 &&
+        own.sin_family == AF_INET && ntohs(own.sin_port) == port &&
+        getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &size) == 0)
+      shutdown(fd, SHUT_RDWR);
+  }
+}
 
 void RefuseRequest(httplib::Response& response, int status, const std::string& why) {
   response.status = status;
@@ -32,10 +54,11 @@ bool SendNext(ResponseStream& stream, httplib::DataSink& sink) {
 class HttplibLoopbackServer final : public LoopbackServer {
  public:
   HttplibLoopbackServer(ListenSockets listening, Handler handler)
-      : handler_(std::move(handler)), address_(LoopbackAddress(listening.port)) {
+      : handler_(std::move(handler)), port_(listening.port), address_(LoopbackAddress(port_)) {
     listener_.new_task_queue = [] { return new httplib::ThreadPool(kLoopbackThreads); };
     // The body of a refused request is never read, and must not be taken for the next request.
     listener_.set_keep_alive_max_count(1);
+    listener_.set_write_timeout(kMaxPauseSeconds);
     listener_.set_default_headers({{"Content-Security-Policy", kContentSecurityPolicy},
                                    {"X-Content-Type-Options", "nosniff"},
                                    {"Cross-Origin-Resource-Policy", "same-origin"},
@@ -52,6 +75,8 @@ class HttplibLoopbackServer final : public LoopbackServer {
         });
     listener_.Begin(std::move(listening.sockets.front()));
   }
+
+  ~HttplibLoopbackServer() override { ShutDownConnections(port_); }
 
   std::string url() const override { return StrCat("http://", address_, prefix_, "/"); }
 
@@ -81,6 +106,7 @@ class HttplibLoopbackServer final : public LoopbackServer {
   }
 
   const Handler handler_;
+  const int port_;
   const std::string address_;
   const std::string prefix_ = "/" + NewSecret();
   const AllowedHosts allowed_hosts_{std::vector<std::string>()};

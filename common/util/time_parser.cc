@@ -124,7 +124,7 @@ std::optional<absl::Time> ParseInZone(std::string_view text, absl::TimeZone zone
                                       absl::CivilDay today) {
   for (const auto& [name, days] :
        {std::pair<std::string_view, int>("today", 0), {"yesterday", -1}, {"tomorrow", 1}})
-    if (text.substr(0, text.find(' ')) == name)
+    if (absl::EqualsIgnoreCase(ToAbsl(text.substr(0, text.find(' '))), ToAbsl(name)))
       return ParseDateAndTime(StrCat(absl::FormatCivilTime(today + days), text.substr(name.size())),
                               zone);
   const std::string weekday = TakeWeekday(text);

@@ -12,6 +12,11 @@ function link(href, text) {
   return Object.assign(element('a', element('bdi', text)), { href });
 }
 
+// Lets a path wrap after its slashes, so that the host stays visible and no name is broken.
+function pathNodes(path) {
+  return path.split(/(?<=\/)/).map((part) => element('span', part));
+}
+
 function warningItem({ text, details }) {
   if (!details) return element('li', text);
   const list = element('ul');
@@ -46,6 +51,7 @@ function addMatch(results, match) {
   const time = link(match.link, match.time ?? 'time unknown');
   time.title = `Show the lines around ${match.label}`;
   const file = Object.assign(link(match.log_link, match.log), { className: 'file', title: match.path });
+  file.firstChild.replaceChildren(...pathNodes(match.log));
   const line = element('li', time, file, element('code', ...parts));
   keys.set(line, match.key);
   const older = [...results.children].find((shown) => isNewer(match.key, keys.get(shown)));
@@ -81,7 +87,8 @@ function showCounts(list, counts) {
   const shown = resize(list, counts.length, () => element('li', link('', ''), element('b')));
   counts.forEach((one, i) => {
     shown[i].firstChild.href = one.link;
-    shown[i].querySelector('bdi').textContent = one.label;
+    const label = shown[i].querySelector('bdi');
+    if (label.textContent !== one.label) label.replaceChildren(...pathNodes(one.label));
     shown[i].lastChild.textContent = one.count.toLocaleString();
   });
 }
@@ -155,6 +162,14 @@ async function runSearch(results) {
   const controller = new AbortController();
   stop.addEventListener('click', () => controller.abort());
   addEventListener('pagehide', () => controller.abort());
+  // The results arrive after the browser has tried to restore the position.
+  let position = history.state?.scrollY;
+  results.addEventListener('click', () => history.replaceState({ scrollY }, ''));
+  const restorePosition = () => entriesFetched.then(() => {
+    if (position === undefined || document.documentElement.scrollHeight < position + innerHeight - 1) return;
+    scrollTo(0, position);
+    position = undefined;
+  });
   const view = new View(results);
   const pause = document.getElementById('pause');
   let end;
@@ -167,6 +182,7 @@ async function runSearch(results) {
     for await (const event of readEvents(results.dataset.url, controller.signal)) {
       if (event.type === 'match') view.addMatch(event);
       if (event.type === 'summary') view.showSummary(event);
+      if (event.type === 'summary') restorePosition();
       if (event.type === 'warning') document.getElementById('warnings').append(warningItem(event));
       if (event.type === 'progress') {
         const text = view.isPaused ? `Paused. ${event.text}` : event.text;
@@ -184,6 +200,9 @@ async function runSearch(results) {
   stop.remove();
   if (!view.isPaused) pause?.remove();
 }
+
+// A page that the browser has kept still has what was typed for the next search.
+addEventListener('pageshow', (event) => event.persisted && document.querySelector('form.grep')?.reset());
 
 const results = document.getElementById('results');
 if (results) runSearch(results);

@@ -32,15 +32,17 @@ std::string TypeOf(v1::FileType type) {
   }
 }
 
-// Renders the file's length as the master knows it. Only the primary knows the current length of an
-// open tail chunk.
-Html SizeOf(const v1::Entry& entry) {
-  Html html;
-  if (entry.attributes().type() != v1::REGULAR) return html;
-  const bool grows = entry.has_tail() && entry.tail().state() != v1::PARKED;
-  const uint64_t tail = entry.has_tail() ? entry.tail().length() : 0;
-  html << BytesToString(entry.attributes().sealed_bytes() + tail);
-  return grows ? html << " <i class=\"ok\">open</i>"_html : html;
+// Renders the cells with the length and the time of an entry.
+Html SizeAndAge(const v1::Entry& entry, const DirectoryView& view) {
+  const v1::Attributes& attributes = entry.attributes();
+  const auto open = view.tail_lengths.find(attributes.inode());
+  const bool grows = open != view.tail_lengths.end();
+  const uint64_t tail = std::max(entry.tail().length(), grows ? open->second : 0);
+  Html html = HtmlOf("<td>"_html, grows && open->second == 0 ? "at least " : "");
+  if (attributes.type() == v1::REGULAR) html << BytesToString(attributes.sealed_bytes() + tail);
+  // The master does not know the mtime of a growing file.
+  if (grows) return html << "</td><td><i class=\"ok\">growing</i></td>"_html;
+  return html << "</td><td>"_html << FormatAge(attributes.mtime_ns(), view.now_ns) << "</td>"_html;
 }
 
 Html Replica(const v1::ReplicaInfo& replica) {
@@ -96,8 +98,7 @@ Html DirectoryPage(const DirectoryView& view) {
          << PathLink(Below(view.path, entry.name()), Html()
                                                          << "<bdi>"_html << entry.name()
                                                          << "</bdi>"_html << (directory ? "/" : ""))
-         << "</td><td>"_html << SizeOf(entry.entry()) << "</td><td>"_html
-         << FormatAge(entry.entry().attributes().mtime_ns(), view.now_ns) << "</td></tr>"_html;
+         << "</td>"_html << SizeAndAge(entry.entry(), view) << "</tr>"_html;
   }
   if (view.names.entries().empty()) html << "<tr><td colspan=\"3\">Empty directory.</td></tr>"_html;
   html << "</tbody></table><nav class=\"more\">"_html;

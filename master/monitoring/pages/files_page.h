@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -19,6 +20,8 @@ struct DirectoryView {
   std::string after;                // the page starts after this name
   v1::ReadDirectoryResponse names;  // the page's entries, including their attributes
   uint64_t now_ns = 0;
+  // By inode: the lengths of the open last chunks, which only chunkservers know. 0 if unknown.
+  std::map<uint64_t, uint64_t> tail_lengths = {};
 };
 Html DirectoryPage(const DirectoryView& view);
 

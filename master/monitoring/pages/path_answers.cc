@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/web/responses.h"
+#include "master/chunks/tail_lengths.h"
 #include "master/monitoring/pages/files_page.h"
 #include "master/monitoring/preview/file_end.h"
 #include "master/state/chunk_pages.h"
@@ -48,16 +49,24 @@ absl::StatusOr<FileEnd> EndOf(const PageContext& context, const std::string& pat
   return end;
 }
 
-absl::StatusOr<Html> ShowDirectory(const PageContext& context, const KeyValueReader& tables,
-                                   const std::string& path, InodeId inode,
-                                   const std::string& after) {
+absl::StatusOr<Html> ShowDirectory(const PageContext& context,
+                                   std::unique_ptr<KeyValueReader> tables, const std::string& path,
+                                   InodeId inode, const std::string& after) {
   v1::ReadDirectoryRequest request;
   request.set_inode(inode.value());
   request.set_after(after);
   request.set_limit(kNames);
   request.set_with_entries(true);
-  APPENDFS_ASSIGN_OR_RETURN(v1::ReadDirectoryResponse names, ReadDirectoryPage(tables, request));
-  return DirectoryPage({path, after, std::move(names), context.master.clock.WallNanos()});
+  APPENDFS_ASSIGN_OR_RETURN(v1::ReadDirectoryResponse names, ReadDirectoryPage(*tables, request));
+  tables.reset();  // do not hold the snapshot while waiting for chunkservers
+  DirectoryView view{path, after, std::move(names), context.master.clock.WallNanos()};
+  std::vector<v1::Chunk> tails;
+  for (const v1::DirectoryEntry& name : view.names.entries())
+    if (name.entry().has_tail() && name.entry().tail().state() != v1::PARKED)
+      tails.push_back(name.entry().tail());
+  const std::vector<uint64_t> lengths = QueryTailLengths(context.master.chunks, tails);
+  for (size_t i = 0; i < lengths.size(); ++i) view.tail_lengths[tails[i].inode()] = lengths[i];
+  return DirectoryPage(view);
 }
 
 absl::StatusOr<Html> ShowFile(const PageContext& context, std::unique_ptr<KeyValueReader> tables,
@@ -96,7 +105,7 @@ absl::StatusOr<Html> ShowPath(const PageContext& context, const Query& query,
   APPENDFS_ASSIGN_OR_RETURN(const InodeId inode, ResolvePath(*tables, path));
   APPENDFS_ASSIGN_OR_RETURN(const v1::Entry entry, GetEntry(*tables, inode));
   if (entry.attributes().type() == v1::DIRECTORY)
-    return ShowDirectory(context, *tables, path, inode, ValueOf(query, "after"));
+    return ShowDirectory(context, std::move(tables), path, inode, ValueOf(query, "after"));
   return ShowFile(context, std::move(tables), path, entry.attributes(), NumberOf(query, "chunk"));
 }
 

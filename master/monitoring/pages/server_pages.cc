@@ -34,7 +34,7 @@ Html StateOf(const v1::ServerInfo& server) {
 }
 
 Html Free(uint64_t all, uint64_t free) {
-  return HtmlOf(FillBar(all, free), " "_html, BytesToString(free), " free"_html);
+  return HtmlOf(FillBar(all, free), " used, "_html, BytesToString(free), " free"_html);
 }
 
 void AddServer(const v1::ServerInfo& server, CardTable& table) {
@@ -119,7 +119,7 @@ Html ServerPage(const v1::ServerInfo& server, uint64_t now_ns) {
   if (!server.unreachable().empty()) html << "<p>"_html << server.unreachable() << "</p>"_html;
   CardTable disks("Disks"_html, {{"Directory"_html, true},
                                  {"State"_html, true},
-                                 {"Capacity"_html, true},
+                                 {"Space"_html, true},
                                  {"Replicas"_html},
                                  {"Verified since"_html}});
   for (const v1::DiskInfo& disk : server.disks())

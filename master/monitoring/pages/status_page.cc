@@ -62,16 +62,16 @@ std::string TimeUntilFull(const StatusView& view, uint64_t free) {
   return ms > kMaxMs ? "" : DurationToString(static_cast<uint64_t>(ms) / unit_ms * unit_ms);
 }
 
-Html CapacityTile(const StatusView& view) {
+Html FreeSpaceTile(const StatusView& view) {
   const uint64_t usable = view.status.usable_available_bytes();
   const uint64_t capacity = view.status.usable_capacity_bytes();
   Html more = HtmlOf(
-      "free for files, of "_html, BytesToString(capacity), " "_html, FillBar(capacity, usable),
-      "</p><p>raw "_html, BytesToString(view.status.available_bytes()), " of "_html,
+      "for files, of "_html, BytesToString(capacity), "</p><p>"_html, FillBar(capacity, usable),
+      " used</p><p>raw: "_html, BytesToString(view.status.available_bytes()), " free of "_html,
       BytesToString(view.status.capacity_bytes()), "; data is stored three times"_html);
   if (const std::string lasts = TimeUntilFull(view, usable); !lasts.empty())
     more << "</p><p>full in "_html << lasts << " at the last hour's rate"_html;
-  return Tile("Capacity", HtmlOf(BytesToString(usable)), more);
+  return Tile("Free space", HtmlOf(BytesToString(usable)), more);
 }
 
 Html ArchiveTiles(const v1::ArchiveStatus& archive) {
@@ -99,7 +99,7 @@ Html ArchiveTiles(const v1::ArchiveStatus& archive) {
 Html Tiles(const StatusView& view) {
   const v1::GetStatusResponse& status = view.status;
   Html html;
-  html << "<section class=\"tiles\">"_html << CapacityTile(view);
+  html << "<section class=\"tiles\">"_html << FreeSpaceTile(view);
   html << Tile("Files", HtmlOf(FormatCount(status.inodes())), HtmlOf("files and directories"_html));
   html << Tile("Clients", HtmlOf(FormatCount(status.sessions())), HtmlOf("connected"_html));
   const auto copied = static_cast<double>(status.repair_byte_rate());
