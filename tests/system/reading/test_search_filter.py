@@ -152,8 +152,16 @@ def test_searches_agree_while_chunks_are_merged_and_files_expire(logs: Logs) -> 
         for _ in range(15):
             compare()
 
+    def can_be_merged(path: Path) -> bool:
+        """The master leaves a file's last chunk alone, and one that outweighs its neighbours."""
+        sealed = cluster.admin_file(f"/{path.relative_to(cluster.m)}")["chunks"][:-1]
+        lengths = [chunk["length"] for chunk in sealed]
+        return len(lengths) > 1 and 2 * max(lengths) <= sum(lengths) <= 256 << 10
+
     seen: set[int] = set()
-    for name in SERVERS:  # each loss seals the chunks that are being written
+    for name in SERVERS * 3:  # a loss usually seals the chunks that are being written
+        if name == SERVERS[0] and (any(map(can_be_merged, logs.paths)) or seen - handles()):
+            break
         cluster.kill(name)
         for path in logs.paths:
             logs.append(path, rotations=0)
