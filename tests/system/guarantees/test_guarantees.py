@@ -218,9 +218,12 @@ def test_authentication(cluster: Cluster, fleet: Fleet, options: str) -> None:
         host.write_synced(log, "new")
         host.await_drained()
         assert os.listdir(host.point) == [SERVICE]
-        for name in rotated, "app.log":
+        host.service.call("unlink", f"{SERVICE}/app.log")
+        (kept,) = set(os.listdir(host.point / SERVICE)) - {rotated}
+        for name in rotated, kept:
             with pytest.raises(PermissionError):
                 host.service.call("unlink", f"{SERVICE}/{name}")
+        host.service.call("rename", f"{SERVICE}/{kept}", f"{SERVICE}/app.log")
     cluster.join(cluster.cli("admin", "invite", "mount", "--directory", host.path(""), "--rights",
                              "read").stdout, "reads")
     with logger_mount(cluster, "reads", identity="reads") as mount, \
