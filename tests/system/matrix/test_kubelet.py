@@ -219,7 +219,8 @@ def test_each_volume_of_a_directory_has_its_own_rights(kubernetes: Kubernetes) -
     assert kubernetes.status("shared")["phase"] == "Pending"
 
     kubernetes.add_static_claim("separate", f"separate:{volume}", "append")
-    kubernetes.add_pod("separate", "separate", f"{cannot_remove}; echo 1 >>/logs/separate.log")
+    keeps = "cd /logs && rm app.log && ! rm -f app.log.*Z && mv app.log.*Z app.log"
+    kubernetes.add_pod("separate", "separate", f"{keeps} && echo 1 >>separate.log")
     assert kubernetes.await_exit("separate") == "Succeeded"
     assert kubernetes.guest.cli("ls", volume).split() == ["app.log", "separate.log"]
 
