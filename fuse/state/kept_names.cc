@@ -26,7 +26,7 @@ bool KeptNames::Keeps(std::string_view name) const {
 absl::Status KeptNames::Unlink(InodeId parent, std::string_view name) {
   if (!Keeps(name)) {
     // A mount that has started in an outage learns its rights during this call.
-    const absl::Status removed = client_.Unlink(parent, name);
+    absl::Status removed = client_.Unlink(parent, name);
     if (!HasReason(removed, v1::NOT_PERMITTED) || !Keeps(name)) return removed;
   }
   return Keep(parent, name).status();
@@ -34,14 +34,14 @@ absl::Status KeptNames::Unlink(InodeId parent, std::string_view name) {
 
 absl::Status KeptNames::Rename(InodeId parent, std::string_view name, InodeId new_parent,
                                std::string_view new_name, Client::RenameFlags flags) {
-  const absl::Status refused = client_.Rename(parent, name, new_parent, new_name, flags);
+  absl::Status refused = client_.Rename(parent, name, new_parent, new_name, flags);
   if (!HasReason(refused, v1::NOT_PERMITTED) || flags.no_replace || flags.exchange ||
       !Keeps(new_name))
     return refused;
   const absl::StatusOr<FileStatus> replaced = client_.Lookup(new_parent, new_name);
   if (!replaced.ok() || replaced->type == v1::DIRECTORY) return refused;
   APPENDFS_ASSIGN_OR_RETURN(const std::string kept, Keep(new_parent, new_name));
-  const absl::Status renamed = client_.Rename(parent, name, new_parent, new_name, flags);
+  absl::Status renamed = client_.Rename(parent, name, new_parent, new_name, flags);
   // If this fails too, the file is still there under its rotated name.
   if (!renamed.ok())
     client_.Rename(new_parent, kept, new_parent, new_name, {.no_replace = true}).IgnoreError();
@@ -50,8 +50,8 @@ absl::Status KeptNames::Rename(InodeId parent, std::string_view name, InodeId ne
 
 absl::StatusOr<std::string> KeptNames::Keep(InodeId parent, std::string_view name) {
   while (true) {
-    const std::string kept = KeptName(name, NextStamp(parent, name));
-    const absl::Status renamed = client_.Rename(parent, name, parent, kept, {.no_replace = true});
+    std::string kept = KeptName(name, NextStamp(parent, name));
+    absl::Status renamed = client_.Rename(parent, name, parent, kept, {.no_replace = true});
     if (renamed.ok()) return kept;
     if (HasReason(renamed, v1::NAME_TOO_LONG))
       return MakeError(v1::NOT_PERMITTED,

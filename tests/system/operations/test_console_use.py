@@ -55,12 +55,13 @@ def test_download_beside_four_live_searches(here: Here, console: Console) -> Non
     log = app_log(here, "error\n")
     with contextlib.ExitStack() as stack:
         for _ in range(4):
-            assert stack.enter_context(console.open("matches", q="x", path=log, live="on")).readline()
+            live = stack.enter_context(console.open("matches", q="x", path=log, live="on"))
+            assert live.readline()
         assert console.get("download", q="error", path=log)[1].endswith(":error\n")
 
 
 @pytest.mark.slow
-def test_back_restores_the_form_and_the_position(here: Here, console: Console, browser: Any) -> None:
+def test_back_restores_form_and_position(here: Here, console: Console, browser: Any) -> None:
     log = app_log(here, "error one\n" * 100 + "error two\n" * 50)
     resize(browser, 1280)
     search(browser, console, f"q=error&path={log}", "150 matching lines")
