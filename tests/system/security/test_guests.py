@@ -74,7 +74,8 @@ def test_nothing_leads_out(shared: Cluster) -> None:
         fill(web)
         (web / "absolute").symlink_to("/outside")
         (web / "relative").symlink_to("../outside")
-        assert sorted(os.listdir(point)) == sorted(os.listdir(web))
+        assert sorted(os.listdir(point)) == [
+            "absolute", "free", "old", "old.20260301T000000Z", "relative", "sub"]
         for link in "absolute", "relative":
             with fails_with(errno.EACCES):
                 (point / link).stat()
