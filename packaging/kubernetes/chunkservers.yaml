@@ -60,7 +60,7 @@ spec:
                 matchLabels: {app: appendfs, role: chunkserver}
       containers:
         - name: chunkserver
-          image: appendfs:0.6.0
+          image: appendfs:0.7.0
           env:
             - name: POD
               valueFrom:

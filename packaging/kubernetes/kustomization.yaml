@@ -12,4 +12,4 @@ resources:
 images:
   - name: appendfs
     newName: registry.example/appendfs
-    newTag: "0.6.0"
+    newTag: "0.7.0"

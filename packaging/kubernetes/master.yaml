@@ -61,7 +61,7 @@ spec:
                 matchLabels: {app: appendfs, role: master}
       containers:
         - name: master
-          image: appendfs:0.6.0
+          image: appendfs:0.7.0
           env:
             - name: POD
               valueFrom:
@@ -105,7 +105,7 @@ spec:
             - {name: data, mountPath: /var/lib/appendfs}
             - {name: join, mountPath: /run/secrets/appendfs-join, readOnly: true}
         - name: tokens
-          image: appendfs:0.6.0
+          image: appendfs:0.7.0
           command:
             - appendfs-bootstrap
             - tokens

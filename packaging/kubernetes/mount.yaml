@@ -37,7 +37,7 @@ spec:
         # written while nothing is mounted, so the directory is made immutable if the node's file
         # system supports that.
         - name: prepare
-          image: appendfs:0.6.0
+          image: appendfs:0.7.0
           env:
             - name: MASTERS
               value: appendfs-master-0.appendfs-master:9400,appendfs-master-1.appendfs-master:9400,appendfs-master-2.appendfs-master:9400
@@ -69,7 +69,7 @@ spec:
             - {name: token, mountPath: /run/secrets/appendfs-token, readOnly: true}
       containers:
         - name: mount
-          image: appendfs:0.6.0
+          image: appendfs:0.7.0
           command:
             - mount.appendfs
             - --foreground
