@@ -139,6 +139,7 @@ class ExpiryJob::Task final : public RuleTask {
          .open = plan.open,
          .retained = plan.retained,
          .not_uploaded = plan.not_uploaded,
+         .growing = std::move(plan.growing),
          .not_rotated = plan.due.empty() ? plan.not_rotated : ExpiryPlan::Total(),
          .is_blocked = plan.is_blocked,
          .full = std::move(plan.full),

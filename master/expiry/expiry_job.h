@@ -20,6 +20,7 @@ class ExpiryJob final : public RuleScheduler {
     InodeId directory;
     uint64_t rule_id = 0;
     ExpiryPlan::Total left, open, retained, not_uploaded;
+    std::vector<ExpiryPlan::GrowingChunk> growing;
     ExpiryPlan::Total not_rotated;  // zero while other removals may still free the quota
     bool is_blocked = false;
     std::vector<ExpiryPlan::FullDirectory> full;

@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <optional>
+#include <ranges>
 #include <string>
 #include <utility>
 
@@ -14,6 +16,7 @@
 #include "master/base/problems.h"
 #include "master/state/paths.h"
 #include "master/state/retention.h"
+#include "master/tables/records.h"
 
 namespace appendfs {
 namespace {
@@ -162,12 +165,36 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryMonitor::Describe(const KeyValueReader& tab
 }
 
 absl::StatusOr<v1::ListExpiryResponse> ExpiryMonitor::List(std::string_view path) const {
-  return DescribeRules<v1::ExpiryRule, v1::ListExpiryResponse>(
-      *context_.log.Snapshot(), path, std::bind_front(&ExpiryMonitor::Describe, this));
+  std::vector<v1::Chunk> tails;
+  std::vector<std::pair<std::string, uint64_t>> counted;  // the rule's path and bytes of each tail
+  const auto describe = [&](const KeyValueReader& tables,
+                            const DirectoryExpiry& rule) -> absl::StatusOr<v1::ExpiryInfo> {
+    APPENDFS_ASSIGN_OR_RETURN(v1::ExpiryInfo info, Describe(tables, rule));
+    if (info.state() == v1::ExpiryInfo::WAITING) return info;
+    for (const ExpiryPlan::GrowingChunk& growing : reports_.Of(rule.directory).growing) {
+      APPENDFS_ASSIGN_OR_RETURN(const auto record, FindChunk(tables, growing.handle));
+      if (!record) continue;
+      tails.push_back(record->chunk());
+      counted.emplace_back(info.path(), growing.counted_bytes);
+    }
+    return info;
+  };
+  auto rules = DescribeRules<v1::ExpiryRule, v1::ListExpiryResponse>(*context_.log.Snapshot(), path,
+                                                                     describe);
+  if (!rules.ok()) return rules;
+  std::map<std::string, uint64_t> grown;
+  for (const auto& [length, tail] : std::views::zip(context_.tail_lengths(tails), counted))
+    grown[tail.first] += length - std::min(length, tail.second);
+  for (v1::ExpiryInfo& rule : *rules->mutable_directories())
+    rule.set_bytes(rule.bytes() + grown[rule.path()]);
+  return rules;
 }
 
 absl::Status ExpiryMonitor::FillStatus(v1::GetStatusResponse& status) const {
-  APPENDFS_ASSIGN_OR_RETURN(const v1::ListExpiryResponse rules, List(""));
+  APPENDFS_ASSIGN_OR_RETURN(
+      const v1::ListExpiryResponse rules,
+      (DescribeRules<v1::ExpiryRule, v1::ListExpiryResponse>(
+          *context_.log.Snapshot(), "", std::bind_front(&ExpiryMonitor::Describe, this))));
   v1::ExpiryStatus& expiry = *status.mutable_expiry();
   {
     absl::MutexLock lock(&mutex_);

@@ -3,6 +3,7 @@
 #include <functional>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
@@ -26,10 +27,12 @@ class ExpiryMonitor {
     ClusterEvents& events;
     // Returns true if uploads take longer than they should, so that waiting for them is a problem.
     std::function<bool()> is_archive_failing;
+    std::function<std::vector<uint64_t>(const std::vector<v1::Chunk>&)> tail_lengths;
   };
   explicit ExpiryMonitor(Context context) : context_(std::move(context)) {}
 
-  // Returns the rule that applies to `path`, or all rules if it is empty.
+  // Returns the rule that applies to `path`, or all rules if it is empty. Blocks for up to two
+  // seconds, because it asks the chunkservers for the lengths of growing logs.
   absl::StatusOr<v1::ListExpiryResponse> List(std::string_view path) const;
   absl::Status FillStatus(v1::GetStatusResponse& status) const;
 

@@ -179,6 +179,7 @@ absl::Status ExpiryScan::VisitFile(const v1::InodeRecord& directory, const std::
   const bool is_candidate = is_removable && (!tail || !log || entry.awaits_rest);
   if (is_first_link) {
     AddFile(plan_.left, entry.bytes);
+    if (tail) plan_.growing.push_back({ChunkHandle(tail->handle()), file.tail_bytes()});
     if (is_old) ++plan_.open_and_due;
     if (is_spared && entry.bytes != 0 && !is_open && !is_retained && is_due_by_age)
       AddFile(plan_.not_rotated, entry.bytes);

@@ -44,6 +44,12 @@ struct ExpiryPlan {
     Total open, retained;
     bool is_blocked = false;
   };
+  // The last chunk of a file in `left`, of which only the chunkservers know the length.
+  struct GrowingChunk {
+    ChunkHandle handle;
+    uint64_t counted_bytes = 0;  // its share of `left`
+  };
+  std::vector<GrowingChunk> growing;
   std::vector<FullDirectory> full;      // those near the limit: the blocked ones, then the largest
   std::vector<ExpiryCandidate> due;     // by age, then by size; the oldest first
   std::vector<EmptyDirectory> emptied;  // of retired hosts, each before its parent

@@ -93,6 +93,7 @@ void RuleScan::AddPart(ExpiryPlan part) {
   if (!part_.has_size) return;  // a nearer rule accounts for its files
   for (const auto total : {&ExpiryPlan::left, &ExpiryPlan::open, &ExpiryPlan::retained})
     AddTotal(plan_.*total, part.*total);
+  plan_.growing.append_range(part.growing);
   if (is_second_round_) return;
   open_log_bytes_[part_.directory] = part.open_log_bytes;
   full_.push_back({part_.directory, part.counted_bytes, part.open, part.retained,

@@ -23,8 +23,8 @@ JobRunner::Context RunnerContext(const LeaderJobs::Context& context, RotationDri
 
 LeaderJobs::LeaderJobs(const Context& context)
     : rotation_driver_(context.leader, context.open_inodes, context.events, context.tail_lengths),
-      expiry_monitor_(
-          {context.leader.log, context.leader.clock, context.events, context.is_archive_failing}),
+      expiry_monitor_({context.leader.log, context.leader.clock, context.events,
+                       context.is_archive_failing, context.tail_lengths}),
       cluster_version_(context.leader.log, context.masters, context.leader.chunks, context.events),
       trash_(context.arrival_log, context.leader.chunks, context.leader.clock,
              context.policies.trash, context.events),

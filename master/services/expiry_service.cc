@@ -38,7 +38,9 @@ class ExpiryService final : public v1::Expiry::CallbackService {
                                        const v1::ListExpiryRequest* request,
                                        v1::ListExpiryResponse* response) override {
     return AnswerOperator(context, *request, response, [&](auto reply) {
-      std::move(reply)(CheckLeaderLease(context_, context_.expiry->List(request->path())));
+      previews_->Post([this, request, reply = std::move(reply)]() mutable {
+        std::move(reply)(CheckLeaderLease(context_, context_.expiry->List(request->path())));
+      });
     });
   }
 

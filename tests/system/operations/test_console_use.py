@@ -35,6 +35,21 @@ def test_listing_has_the_length_of_a_growing_log(here: Here, console: Console) -
     assert '<td>777 B</td><td><i class="ok">growing</i>' in page
 
 
+def test_size_beside_an_expiry_rule_has_the_growing_logs(here: Here, console: Console) -> None:
+    def listed() -> tuple[int, int]:
+        (rule,) = here.cluster.json("expire", here.name)["directories"]
+        return rule["files"], rule["bytes"]
+
+    with opened(here.m / "app.log") as log:
+        write_synced(log, b"x" * 699 + b"\n")
+        here.cluster.cli("expire", here.name, "--after", "30d")
+        wait_until(lambda: listed()[0] == 1)
+        assert listed() == (1, 700)
+        write_synced(log, b"x" * 76 + b"\n")
+        assert listed() == (1, 777)
+        assert "<div>777 B</div>" in console.get("rules")[1]
+
+
 @pytest.mark.slow
 def test_download_goes_on_after_a_pause(here: Here, console: Console) -> None:
     with console.open("download", q="error", path=app_log(here, LONG_TEXT)) as download:
