@@ -42,6 +42,7 @@ def cluster_rotates_file(world: World, path: str) -> None:
         raise NotApplicable(result.stderr.strip())
     if result.returncode != 0:
         require(world.faults, "rotation fails in a healthy cluster", result.stderr)
+        world.has_dead_session = True  # a paused master opens it after the command has exited
         return adopt_rotations(world, str(PurePosixPath(path).parent), began)
     if rotated := json.loads(result.stdout).get("rotated_path"):
         note_rotation(world, path, rotated.removeprefix(world.path("")), began)

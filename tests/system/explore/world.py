@@ -179,7 +179,8 @@ class World:
         if result.returncode in (NO_ENTRY, REJECTED):
             raise NotApplicable(result.stderr.strip())
         if result.returncode not in (0, UNHEALTHY):
-            self.is_in_doubt = True
+            # The command may also have left its session, for which the next leader waits.
+            self.is_in_doubt = self.has_dead_session = True
             raise OSError(errno.EIO, f"appendfs {arguments[0]}: {result.stderr.strip()}")
         return str(result.stdout + result.stderr)
 
