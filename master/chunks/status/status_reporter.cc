@@ -211,7 +211,14 @@ void StatusReporter::Fill(v1::GetStatusResponse& status) const {
   const ClusterSpace space = UsableSpace(cluster_.servers, cluster_.options().chunk_bytes);
   status.set_usable_capacity_bytes(space.total_bytes);
   status.set_usable_available_bytes(space.available_bytes);
-  if (cluster_.rollback().empty()) {
+  if (cluster_.rollback().empty() && cluster_.safe_mode &&
+      !cluster_.servers.unregistered().empty() &&
+      now - cluster_.started() < cluster_.options().dead_after) {
+    // Healthy servers would be reported as down, and their chunks as lost.
+    problems::Add(status, problems::kSafeMode,
+                  "safe mode: the master has just started, and has not heard from all chunkservers "
+                  "yet, so the counts are incomplete: look again in a few seconds");
+  } else if (cluster_.rollback().empty()) {
     EvaluateHealth(cluster_.servers, unhealthy, cluster_.options().chunk_bytes, cluster_.safe_mode,
                    now, status);
     if (!cluster_.safe_mode) EvaluateSpace(space, stored_bytes, status);
