@@ -133,6 +133,7 @@ master_jobs_sources = files(
   'jobs/job_runner.cc',
   'jobs/policy_feed.cc',
   'jobs/quota_counter.cc',
+  'jobs/quota_usage.cc',
   'jobs/quota_trash_scan.cc',
   'jobs/retention_clock.cc',
   'jobs/rule_scheduler.cc',

@@ -476,6 +476,9 @@ std::string GrepStream::ProgressEvent() const {
 std::string GrepStream::DescribeResult() const {
   return StrCat(Counted(lines_, "matching line"), "; ", Counted(files_.value_or(0), "file"),
                 " searched.",
+                files_ == 0u && !request_.form.names.empty()
+                    ? " File names takes one pattern without a directory, such as *.log."
+                    : "",
                 failures_ == 0 ? ""
                                : StrCat(" The result is incomplete: ", Counted(failures_, "path"),
                                         " could not be read."));

@@ -76,21 +76,26 @@ absl::Status ShowSpace(Client& client, const v1::ListQuotasResponse& quotas, uin
   };
   Table table("rrrrrl");
   table.Add({"Size", "Used", "Available", "Use%", "Files", "Scope"});
-  table.Add({size(space.total_bytes), size(used), size(space.available_bytes),
+  // Only live chunkservers count, so a cluster without them has no known size.
+  const auto known = [&](uint64_t bytes) { return space.total_bytes == 0 ? "-" : size(bytes); };
+  table.Add({known(space.total_bytes), known(used), known(space.available_bytes),
              percent(used, space.total_bytes), StrCat(space.files), "the cluster"});
   for (const v1::QuotaInfo& quota : quotas.quotas()) {
-    const uint64_t limit = quota.max_bytes(), left = limit - std::min(limit, quota.used_bytes());
+    const uint64_t stored = quota.used_bytes() + quota.growing_bytes();
+    const uint64_t limit = quota.max_bytes(), left = limit - std::min(limit, stored);
     Json one;
     AddBytes(one, "path", quota.path());
     one.update({{"max_bytes", limit},
                 {"used_bytes", quota.used_bytes()},
+                {"growing_bytes", quota.growing_bytes()},
+                {"is_lower_bound", quota.is_lower_bound()},
                 {"max_files", quota.max_files()},
                 {"used_files", quota.used_files()}});
     json["quotas"].push_back(std::move(one));
     std::string files = StrCat(quota.used_files());
     if (quota.max_files()) files += StrCat(" of ", quota.max_files());
-    table.Add({limit ? size(limit) : "-", size(quota.used_bytes()), limit ? size(left) : "-",
-               percent(quota.used_bytes(), limit), files,
+    table.Add({limit ? size(limit) : "-", (quota.is_lower_bound() ? ">" : "") + size(stored),
+               limit ? size(left) : "-", percent(stored, limit), files,
                StrCat("the quota of ", PrintableName(quota.path()))});
   }
   output.out << (output.json ? ToPrettyText(json) + "\n" : table.Render());

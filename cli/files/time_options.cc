@@ -55,8 +55,8 @@ std::vector<std::string> DoubtsAboutRange(const std::string& since, const std::s
   if (const auto start = ParseTimeNs(since, now_ns);
       start.ok() && start == ParseTimeNs(until, now_ns, RepeatedTime::kLast))
     doubts.push_back(
-        "the time range is empty, because it ends where it starts; for a whole minute, write the "
-        "next one as its end");
+        "the time range is empty, because it ends where it starts; for a whole minute or day, "
+        "write the next one as its end");
   std::erase(doubts, "");
   return doubts;
 }

@@ -87,7 +87,8 @@ Json ExpiryRulesToJson(const v1::ListExpiryResponse& rules) {
                  {"state", ExpiryStateName(rule.state())},
                  {"problem", rule.problem()},
                  {"files", rule.files()},
-                 {"bytes", rule.bytes()}});
+                 {"bytes", rule.bytes()},
+                 {"is_lower_bound", rule.is_lower_bound()}});
     for (const std::string& path : rule.at_limit())
       AddBytes(json["at_limit"].emplace_back(), "path", path);
   }
@@ -151,7 +152,7 @@ void PrintExpiryRules(const v1::ListExpiryResponse& rules, Output& output) {
                          rule.state() != v1::ExpiryInfo::PAUSED;
     table.Add({rule.after_seconds() == 0 ? "-" : DurationToString(rule.after_seconds() * 1000),
                DescribeSizeLimit(rule), counted ? StrCat(rule.files()) : "-",
-               counted ? HumanBytes(rule.bytes()) : "-",
+               counted ? (rule.is_lower_bound() ? ">" : "") + HumanBytes(rule.bytes()) : "-",
                std::string(exempt ? "never" : ExpiryStateName(rule.state())),
                PrintableName(rule.path())});
     problems += DescribeInherited(rule) + DescribeAtLimit(rule);

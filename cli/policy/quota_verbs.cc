@@ -103,6 +103,7 @@ absl::StatusOr<v1::ListQuotasResponse> QuotasAt(const MasterAdminClient& master,
                                                 const std::string& path) {
   v1::ListQuotasRequest request;
   request.set_path(path);
+  request.set_with_growth(true);
   return master.Call(std::move(request));
 }
 
@@ -147,13 +148,16 @@ void PrintQuotas(const v1::ListQuotasResponse& quotas, Output& output) {
       Json json;
       AddBytes(json, "path", quota.path());
       json["used_bytes"] = quota.used_bytes();
+      json["growing_bytes"] = quota.growing_bytes();
+      json["is_lower_bound"] = quota.is_lower_bound();
       json["max_bytes"] = quota.max_bytes();
       json["used_files"] = quota.used_files();
       json["max_files"] = quota.max_files();
       json["counting"] = quota.counting();
       list.push_back(std::move(json));
     }
-    table.Add({HumanBytes(quota.used_bytes()),
+    table.Add({(quota.is_lower_bound() ? ">" : "") +
+                   HumanBytes(quota.used_bytes() + quota.growing_bytes()),
                Limit(quota.max_bytes(), HumanBytes(quota.max_bytes())), StrCat(quota.used_files()),
                Limit(quota.max_files(), StrCat(quota.max_files())),
                quota.counting() ? "counting" : "", PrintableName(quota.path())});

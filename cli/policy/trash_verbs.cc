@@ -29,10 +29,15 @@
 namespace appendfs::cli {
 namespace {
 
+std::string SizeOf(const v1::TrashedFile& file) {
+  return (file.is_lower_bound() ? ">" : "") + HumanBytes(file.bytes());
+}
+
 Json ToJson(const v1::TrashedFile& file) {
   Json json{{"id", file.inode()}};
   AddBytes(json, "path", file.path());
   json["bytes"] = file.bytes();
+  json["is_lower_bound"] = file.is_lower_bound();
   json["deleted"] = IsoTime(file.deleted_ns());
   json["deleted_by"] = file.deleted_by();
   if (file.until_ns() != 0)
@@ -134,7 +139,7 @@ struct HeldFiles {
     Table table("rrlll");
     table.Add({"ID", "SIZE", "DELETED", "PATH", "OPEN BY"});
     for (const auto& [inode, file] : by_inode)
-      table.Add({StrCat(inode), HumanBytes(file.bytes()), LocalTime(file.deleted_ns()),
+      table.Add({StrCat(inode), SizeOf(file), LocalTime(file.deleted_ns()),
                  PrintableName(file.path()), DescribeOpeners(file)});
     out << "\nremoved, but still open: " << Counted(by_inode.size(), "file") << ", "
         << HumanBytes(Bytes()) << "\n"
@@ -150,6 +155,7 @@ absl::StatusOr<ExitCode> List(const MasterAdminClient& master, const std::string
   Table table("rrlll");
   table.Add({"ID", "SIZE", "DELETED", "KEPT UNTIL", "PATH"});
   uint64_t keep_seconds = 0, bytes = 0, count = 0;
+  bool is_lower_bound = false;
   HeldFiles held;
   APPENDFS_RETURN_IF_ERROR(
       ForEachPage(master, access.get(), path, OpenFiles::kAll, [&](auto& page) {
@@ -162,10 +168,11 @@ absl::StatusOr<ExitCode> List(const MasterAdminClient& master, const std::string
           held.by_inode.erase(file.inode());  // it may have been closed between two pages
           ++count;
           bytes += file.bytes();
+          is_lower_bound |= file.is_lower_bound();
           if (output.json)
             files.push_back(ToJson(file));
           else
-            table.Add({StrCat(file.inode()), HumanBytes(file.bytes()), LocalTime(file.deleted_ns()),
+            table.Add({StrCat(file.inode()), SizeOf(file), LocalTime(file.deleted_ns()),
                        LocalTime(file.until_ns()), PrintableName(file.path())});
         }
       }));
@@ -180,7 +187,7 @@ absl::StatusOr<ExitCode> List(const MasterAdminClient& master, const std::string
   }
   if (count > 0) output.out << table.Render();
   output.out
-      << Counted(count, "file") << ", " << HumanBytes(bytes) << "; "
+      << Counted(count, "file") << (is_lower_bound ? ", >" : ", ") << HumanBytes(bytes) << "; "
       << (keep_seconds == 0
               ? StrCat(count > 0 ? "other " : "",
                        "removed files are not kept: enable the trash with 'appendfs trash keep 7d'")

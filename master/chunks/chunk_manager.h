@@ -166,6 +166,8 @@ class ChunkManager {
   // --- for operators ---------------------------------------------------------
   virtual v1::ListServersResponse ListServers() const = 0;
   virtual void FillStatus(v1::GetStatusResponse& status) const = 0;
+  // Returns the chunks that are not at rest.
+  virtual std::vector<v1::Chunk> OpenChunks() const { return {}; }
   // Returns the chunks with their current locations and the state of each replica. Sends one
   // request to each server involved, and blocks for up to two seconds.
   virtual std::vector<v1::ChunkInfo> InspectChunks(std::span<const v1::Chunk> chunks) = 0;

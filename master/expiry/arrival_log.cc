@@ -39,8 +39,7 @@ void ArrivalLog::Enqueue(v1::MetaOp op, Done done, bool only_reports) {
 void ArrivalLog::TryAndCommit(v1::MetaOp op, Done done, bool only_reports) {
   const absl::StatusOr<ArrivalTrial> trial =
       ArrivalTrial::Begin(log_.Snapshot(), op, clock_.WallNanos());
-  const auto tail_lengths = [this](const auto& tails) { return QueryTailLengths(chunks_, tails); };
-  const absl::Status fits = trial.ok() ? trial->Check(tail_lengths) : trial.status();
+  const absl::Status fits = trial.ok() ? trial->Check(TailLengthsFrom(chunks_)) : trial.status();
   v1::MetaResult refusal;
   if (!fits.ok()) *refusal.mutable_error() = ToProto(fits);
   if (!fits.ok() && !only_reports) return std::move(done)(std::move(refusal));

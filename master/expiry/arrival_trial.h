@@ -18,7 +18,6 @@ namespace appendfs {
 // copies, moves or restores (docs/design/expiry.md). It changes nothing. Not thread-safe.
 class ArrivalTrial {
  public:
-  using TailLengths = decltype(ExpiryScan::Options::tail_lengths);
   // A file or directory that comes under a size limit, or gets an earlier date there.
   struct Arrival {
     v1::InodeRecord record;

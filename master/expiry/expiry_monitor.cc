@@ -4,9 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <optional>
-#include <ranges>
 #include <string>
 #include <utility>
 
@@ -165,28 +163,25 @@ absl::StatusOr<v1::ExpiryInfo> ExpiryMonitor::Describe(const KeyValueReader& tab
 }
 
 absl::StatusOr<v1::ListExpiryResponse> ExpiryMonitor::List(std::string_view path) const {
-  std::vector<v1::Chunk> tails;
-  std::vector<std::pair<std::string, uint64_t>> counted;  // the rule's path and bytes of each tail
+  GrowthQuery query;
   const auto describe = [&](const KeyValueReader& tables,
                             const DirectoryExpiry& rule) -> absl::StatusOr<v1::ExpiryInfo> {
     APPENDFS_ASSIGN_OR_RETURN(v1::ExpiryInfo info, Describe(tables, rule));
     if (info.state() == v1::ExpiryInfo::WAITING) return info;
     for (const ExpiryPlan::GrowingChunk& growing : reports_.Of(rule.directory).growing) {
       APPENDFS_ASSIGN_OR_RETURN(const auto record, FindChunk(tables, growing.handle));
-      if (!record) continue;
-      tails.push_back(record->chunk());
-      counted.emplace_back(info.path(), growing.counted_bytes);
+      if (record) query.Add(record->chunk(), growing.counted_bytes, {info.path()});
     }
     return info;
   };
   auto rules = DescribeRules<v1::ExpiryRule, v1::ListExpiryResponse>(*context_.log.Snapshot(), path,
                                                                      describe);
   if (!rules.ok()) return rules;
-  std::map<std::string, uint64_t> grown;
-  for (const auto& [length, tail] : std::views::zip(context_.tail_lengths(tails), counted))
-    grown[tail.first] += length - std::min(length, tail.second);
-  for (v1::ExpiryInfo& rule : *rules->mutable_directories())
-    rule.set_bytes(rule.bytes() + grown[rule.path()]);
+  auto growth = query.Run(context_.tail_lengths);
+  for (v1::ExpiryInfo& rule : *rules->mutable_directories()) {
+    rule.set_bytes(rule.bytes() + growth[rule.path()].bytes);
+    rule.set_is_lower_bound(growth[rule.path()].is_lower_bound);
+  }
   return rules;
 }
 

@@ -3,12 +3,12 @@
 #include <functional>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "absl/base/thread_annotations.h"
 #include "absl/synchronization/mutex.h"
 #include "common/clock.h"
 #include "master/base/events.h"
+#include "master/chunks/tail_lengths.h"
 #include "master/expiry/expiry_job.h"
 #include "master/jobs/rule_reports.h"
 #include "master/tables/meta_log.h"
@@ -27,7 +27,7 @@ class ExpiryMonitor {
     ClusterEvents& events;
     // Returns true if uploads take longer than they should, so that waiting for them is a problem.
     std::function<bool()> is_archive_failing;
-    std::function<std::vector<uint64_t>(const std::vector<v1::Chunk>&)> tail_lengths;
+    TailLengths tail_lengths;
   };
   explicit ExpiryMonitor(Context context) : context_(std::move(context)) {}
 

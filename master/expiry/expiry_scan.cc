@@ -226,10 +226,11 @@ void ExpiryScan::AddGrowingFiles() {
   std::vector<v1::Chunk> tails;
   tails.reserve(growing_.size());
   for (const GrowingFile& growing : growing_) tails.push_back(growing.tail);
-  const std::vector<uint64_t> lengths = options_.tail_lengths(tails);
+  const auto lengths = options_.tail_lengths(tails);
   for (size_t i = 0; i < lengths.size(); ++i) {
     ExpiryCandidate& file = growing_[i].file;
-    const uint64_t bytes = std::max(file.bytes, tails[i].base_offset() + lengths[i]);
+    const uint64_t bytes = std::max(file.bytes, tails[i].base_offset() + lengths[i].value_or(0));
+    plan_.has_unknown_lengths |= !lengths[i];
     plan_.left.bytes += bytes - file.bytes;
     file.bytes = bytes;
     if (growing_[i].is_removable && bytes != 0) AddCandidateBySize(std::move(file));

@@ -9,6 +9,7 @@
 #include "absl/container/flat_hash_set.h"
 #include "common/ids.h"
 #include "common/status.h"
+#include "master/chunks/tail_lengths.h"
 #include "master/expiry/rotated_by_age.h"
 #include "master/state/expiry_rules.h"
 #include "master/state/host_directories.h"
@@ -63,6 +64,7 @@ struct ExpiryPlan {
   uint64_t open_and_due = 0;    // files that are due by age, and stay only while they are open
   Total not_rotated;            // current logs that are due by age, but cannot be rotated
   bool more_by_age = false, more_by_size = false;  // another scan will find more
+  bool has_unknown_lengths = false;                // `Options::tail_lengths` has left some out
   bool is_blocked = false;  // `open` and `retained` alone exceed the size limit
 };
 
@@ -90,7 +92,7 @@ class ExpiryScan {
     // For previews: a directory whose own rule is ignored, and a source for the lengths of growing
     // chunks. With the latter, a file that is closed but not yet at rest can be due by size.
     InodeId lifted;
-    std::function<std::vector<uint64_t>(const std::vector<v1::Chunk>&)> tail_lengths;
+    TailLengths tail_lengths;
     bool is_part = false;          // the tree is one of another scan's parts()
     bool separates_hosts = false;  // the directories of hosts become parts()
   };

@@ -89,6 +89,14 @@ absl::Status AddPlan(const KeyValueReader& tables, const ExpiryPlan& plan,
   return absl::OkStatus();
 }
 
+// A preview that lacks a file would let the operator delete it unawares.
+absl::Status CheckPreviewIsComplete(const ExpiryPlan& plan) {
+  if (!plan.has_unknown_lengths) return absl::OkStatus();
+  return MakeError(v1::INPUT_OUTPUT,
+                   "cannot tell which files the size limit would delete, because the chunkservers "
+                   "of some growing files do not respond: bring them back, and try again");
+}
+
 }  // namespace
 
 absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
@@ -129,6 +137,8 @@ absl::StatusOr<ExpiryRuleChange> PlanExpiryRuleChange(
   for (const DirectoryExpiry& rule : rules) {
     APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan,
                               RuleScan(tables, rule, options).Run(is_cancelled));
+    if (request.dry_run() || !request.confirmed())
+      APPENDFS_RETURN_IF_ERROR(CheckPreviewIsComplete(plan));
     APPENDFS_RETURN_IF_ERROR(AddPlan(*tables, plan, change.response));
     APPENDFS_ASSIGN_OR_RETURN(const uint64_t limit, EffectiveSizeLimit(*tables, rule));
     if (limit != rule.rule.above_bytes()) change.response.set_lowered_above_bytes(limit);
@@ -155,6 +165,7 @@ absl::Status CheckQuotaRemovesNothing(const std::shared_ptr<const KeyValueReader
   options.is_preview = true;
   RuleScan scan(tables, {inode, *rule}, std::move(options));
   APPENDFS_ASSIGN_OR_RETURN(const ExpiryPlan plan, scan.Run(is_cancelled));
+  APPENDFS_RETURN_IF_ERROR(CheckPreviewIsComplete(plan));
   return CheckFitsLoweredLimit(plan.left.bytes + plan.by_size.bytes, limit);
 }
 

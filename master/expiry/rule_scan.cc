@@ -90,6 +90,7 @@ void RuleScan::AddPart(ExpiryPlan part) {
   plan_.open_and_due += part.open_and_due;
   plan_.more_by_age |= part.more_by_age;
   plan_.more_by_size |= part.more_by_size;
+  plan_.has_unknown_lengths |= part.has_unknown_lengths;
   if (!part_.has_size) return;  // a nearer rule accounts for its files
   for (const auto total : {&ExpiryPlan::left, &ExpiryPlan::open, &ExpiryPlan::retained})
     AddTotal(plan_.*total, part.*total);

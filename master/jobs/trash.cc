@@ -3,11 +3,13 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 #include <vector>
 
 #include "common/str_cat.h"
 #include "common/util/path_prefix.h"
+#include "master/chunks/tail_lengths.h"
 #include "master/jobs/job_runner.h"
 #include "master/state/last_restore.h"
 #include "master/state/ops/trash_table.h"
@@ -274,13 +276,9 @@ absl::StatusOr<v1::ListTrashResponse> Trash::List(const v1::ListTrashRequest& re
     files.push_back(&file);
   }
   tables.reset();  // release the snapshot, because querying the chunkservers may take a while
-  if (open.empty()) return response;
-  const std::vector<v1::ChunkInfo> infos = chunks_.InspectChunks(open);
-  for (size_t i = 0; i < infos.size(); ++i) {
-    uint64_t longest = 0;
-    for (const v1::ReplicaInfo& replica : infos[i].replicas())
-      if (replica.reachable() && !replica.damaged()) longest = std::max(longest, replica.length());
-    files[i]->set_bytes(files[i]->bytes() + longest);
+  for (const auto& [file, length] : std::views::zip(files, TailLengthsFrom(chunks_)(open))) {
+    file->set_bytes(file->bytes() + length.value_or(0));
+    file->set_is_lower_bound(!length);
   }
   return response;
 }

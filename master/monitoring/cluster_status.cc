@@ -139,7 +139,9 @@ absl::Status AddSecurity(const LeaderContext& context, v1::GetStatusResponse& st
   auto [readers, hosts_with_owner] = context.identities->unsafe_guests();
   AddUnsafeGuestsProblem(
       std::move(readers), "some readers can read private files, whatever their modes",
-      "revoke each with 'appendfs admin identities rm NAME', and invite it again", status);
+      "revoke each with 'appendfs admin identities rm NAME', and invite it again with "
+      "'--rights read' and its --directory",
+      status);
   AddUnsafeGuestsProblem(std::move(hosts_with_owner),
                          "on some hosts, every user can read and rename all logs",
                          "run 'appendfs admin identities change NAME --owner none', and give each "

@@ -20,7 +20,6 @@ namespace appendfs {
 // `LeaderJobs`. Thread-safe.
 class RotationDriver {
  public:
-  using TailLengths = decltype(RotationScan::Options::tail_lengths);
   RotationDriver(RotationContext context, const OpenInodes& open_inodes, ClusterEvents& events,
                  TailLengths tail_lengths)
       : context_(std::move(context)),

@@ -123,11 +123,11 @@ absl::Status RotationScan::CheckGrowingLogs() {
   std::vector<v1::Chunk> tails;
   tails.reserve(logs.size());
   for (const GrowingLog& log : logs) tails.push_back(log.tail);
-  const std::vector<uint64_t> lengths = options_.tail_lengths(tails);
+  const auto lengths = options_.tail_lengths(tails);
   for (size_t i = 0; i < lengths.size(); ++i) {
     Candidate& file = logs[i].file;
-    file.size = std::max(file.size, tails[i].base_offset() + lengths[i]);
-    file.is_size_known = lengths[i] != 0;
+    file.size = std::max(file.size, tails[i].base_offset() + lengths[i].value_or(0));
+    file.is_size_known = lengths[i].value_or(0) != 0;
     APPENDFS_RETURN_IF_ERROR(Decide(std::move(file)));
   }
   return absl::OkStatus();

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/container/flat_hash_map.h"
+#include "master/chunks/tail_lengths.h"
 #include "master/state/rotation_rules.h"
 #include "master/state/rule_walk.h"
 
@@ -41,8 +42,7 @@ class RotationScan {
   struct Options {
     uint64_t time_ns = 0;
     std::function<bool(InodeId log)> is_open_to_append;
-    // Returns the current lengths of chunks that are not at rest, or 0 for those that are unknown.
-    std::function<std::vector<uint64_t>(const std::vector<v1::Chunk>&)> tail_lengths;
+    TailLengths tail_lengths;
     absl::flat_hash_map<InodeId, uint64_t> watched_sizes;  // from the previous scan
     // If this has a size limit, the scan covers the files under that, and not those of a rotation
     // rule. It only spares the directories that are exempt from rotation.

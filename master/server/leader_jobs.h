@@ -26,7 +26,7 @@ class LeaderJobs {
     const KnownMasters& masters;
     PolicyFeeds& policies;
     ClusterEvents& events;
-    RotationDriver::TailLengths tail_lengths;
+    TailLengths tail_lengths;
     std::function<bool()> is_archive_failing;
     std::function<std::unique_ptr<Executor>(std::string name)> make_executor;
   };

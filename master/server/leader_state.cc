@@ -194,16 +194,16 @@ void LeaderState::StartJobs() {
   const auto invalidate = [this](const auto& changed, absl::AnyInvocable<void() &&> then) {
     inode_leases_->Change(changed, 0, std::move(then));
   };
-  jobs_ = std::make_unique<LeaderJobs>(LeaderJobs::Context{
-      .leader = {*opened_.log, *chunks_, clock_, invalidate},
-      .arrival_log = *arrival_log_,
-      .open_inodes = open_inodes_,
-      .masters = dependencies_.masters,
-      .policies = policies_,
-      .events = dependencies_.events,
-      .tail_lengths = [this](const auto& tails) { return QueryTailLengths(*chunks_, tails); },
-      .is_archive_failing = [this] { return archiver_->IsFailing(); },
-      .make_executor = MakeThreadExecutor});
+  jobs_ = std::make_unique<LeaderJobs>(
+      LeaderJobs::Context{.leader = {*opened_.log, *chunks_, clock_, invalidate},
+                          .arrival_log = *arrival_log_,
+                          .open_inodes = open_inodes_,
+                          .masters = dependencies_.masters,
+                          .policies = policies_,
+                          .events = dependencies_.events,
+                          .tail_lengths = TailLengthsFrom(*chunks_),
+                          .is_archive_failing = [this] { return archiver_->IsFailing(); },
+                          .make_executor = MakeThreadExecutor});
   context_->expiry = &jobs_->expiry();
   context_->rotation = &jobs_->rotation();
 }

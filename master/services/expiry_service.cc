@@ -71,8 +71,7 @@ class ExpiryService final : public v1::Expiry::CallbackService {
              .is_open = [&open](InodeId inode) { return open.IsComplete() && open.IsOpen(inode); },
              .is_open_to_append =
                  [&open](InodeId log) { return open.IsComplete() && open.IsOpenToAppend(log); },
-             .tail_lengths =
-                 [this](const auto& tails) { return QueryTailLengths(context_.chunks, tails); }},
+             .tail_lengths = TailLengthsFrom(context_.chunks)},
             [&call] { return call.IsCancelled(); }));
     if (!change.ok()) return std::move(reply)(change.status());
     if (!change->response.applied()) return std::move(reply)(std::move(change->response));

@@ -10,6 +10,7 @@
 #include "master/calls/lease_check.h"
 #include "master/chunks/tail_lengths.h"
 #include "master/expiry/rule_change.h"
+#include "master/jobs/quota_usage.h"
 #include "master/services/change_rule.h"
 #include "master/services/reply.h"
 #include "master/services/services.h"
@@ -49,7 +50,8 @@ class QuotaService final : public v1::Quotas::CallbackService {
   }
   Reactor* ListQuotas(Context* context, const v1::ListQuotasRequest* request,
                       v1::ListQuotasResponse* response) override {
-    return Answer(context, response, CheckLeaderLease(context_, List(*request)));
+    return AnswerFrom(*changes_, context, response,
+                      [this, request] { return CheckLeaderLease(context_, List(*request)); });
   }
 
  private:
@@ -71,11 +73,9 @@ class QuotaService final : public v1::Quotas::CallbackService {
     APPENDFS_ASSIGN_OR_RETURN(InodeId inode, ResolvePath(*context_.log.Snapshot(), request.path()));
     if (request.max_bytes() != 0) {
       // Only the total size matters, and that includes open files.
-      ExpiryScan::Options options{
-          .time_ns = context_.clock.WallNanos(),
-          .is_open = [](InodeId) { return false; },
-          .tail_lengths =
-              [this](const auto& tails) { return QueryTailLengths(context_.chunks, tails); }};
+      ExpiryScan::Options options{.time_ns = context_.clock.WallNanos(),
+                                  .is_open = [](InodeId) { return false; },
+                                  .tail_lengths = TailLengthsFrom(context_.chunks)};
       APPENDFS_RETURN_IF_ERROR(CheckQuotaRemovesNothing(context_.log.Snapshot(), inode,
                                                         request.max_bytes(), std::move(options),
                                                         [&call] { return call.IsCancelled(); }));
@@ -98,11 +98,14 @@ class QuotaService final : public v1::Quotas::CallbackService {
 
   absl::StatusOr<v1::ListQuotasResponse> List(const v1::ListQuotasRequest& request) const {
     APPENDFS_RETURN_IF_ERROR(CheckProtocol(request.version(), "the client"));
+    if (request.with_growth())
+      return ListQuotasWithGrowth(context_.log, context_.chunks, request.path());
     return appendfs::ListQuotas(*context_.log.Snapshot(), request.path());
   }
 
   const LeaderContext context_;
-  // A change may scan its directory. Declared last, because the tasks use the other members.
+  // A change may scan its directory, and a list waits for chunkservers. Declared last, because the
+  // tasks use the other members.
   const std::unique_ptr<Executor> changes_;
 };
 

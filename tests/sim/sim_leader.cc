@@ -231,7 +231,8 @@ absl::Status SimLeader::StartComponents() {
       .policies = policies_,
       .events = *ClusterEvents::None(),
       // The real query blocks. To a scan, this is as if no chunkserver had responded.
-      .tail_lengths = [](const auto& tails) { return std::vector<uint64_t>(tails.size()); },
+      .tail_lengths =
+          [](const auto& tails) { return std::vector<std::optional<uint64_t>>(tails.size()); },
       .is_archive_failing = [] { return false; },
       .make_executor = make_executor});
   calls_ = std::make_unique<MasterCalls>(LeaderContext{.log = *log_,

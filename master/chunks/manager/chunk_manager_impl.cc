@@ -282,6 +282,13 @@ void ChunkManagerImpl::FillStatus(v1::GetStatusResponse& status) const {
   status_reporter_.Fill(status);
 }
 
+std::vector<v1::Chunk> ChunkManagerImpl::OpenChunks() const {
+  std::vector<v1::Chunk> open;
+  absl::MutexLock lock(&cluster_.mutex);
+  cluster_.chunks.ForEachOpen([&open](const OpenChunk& chunk) { open.push_back(chunk.record); });
+  return open;
+}
+
 std::vector<v1::ChunkInfo> ChunkManagerImpl::InspectChunks(std::span<const v1::Chunk> chunks) {
   return replica_inspector_.Inspect(chunks);
 }

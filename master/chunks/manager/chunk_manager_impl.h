@@ -72,6 +72,7 @@ class ChunkManagerImpl final : public ChunkManager {
   ClusterSpace space() const override;
   bool IsNearlyFull() const override { return is_nearly_full_; }
   std::vector<uint64_t> QuotasWithRefusals() const override;
+  std::vector<v1::Chunk> OpenChunks() const override;
   void Register(const v1::RegisterRequest& request, RegisterDone done) override;
   absl::Status ReportChunks(const v1::ReportChunksRequest& request) override;
   v1::HeartbeatResponse Heartbeat(const v1::HeartbeatRequest& request) override;

@@ -152,10 +152,12 @@ Html QuotasPage(const v1::ListQuotasResponse& quotas) {
   CardTable table("Quotas"_html,
                   {{"Directory"_html, true}, {"Bytes"_html, true}, {"Files"_html, true}});
   for (const v1::QuotaInfo& quota : quotas.quotas())
-    table.Row({HtmlOf(PathLink(quota.path(), HtmlOf("<bdi>"_html, quota.path(), "</bdi>"_html)),
-                      quota.counting() ? " <i class=\"odd\">counting</i>"_html : ""_html),
-               UseOf(quota.used_bytes(), quota.max_bytes(), BytesToString),
-               UseOf(quota.used_files(), quota.max_files(), FormatCount)});
+    table.Row(
+        {HtmlOf(PathLink(quota.path(), HtmlOf("<bdi>"_html, quota.path(), "</bdi>"_html)),
+                quota.counting() ? " <i class=\"odd\">counting</i>"_html : ""_html),
+         HtmlOf(UseOf(quota.used_bytes() + quota.growing_bytes(), quota.max_bytes(), BytesToString),
+                quota.is_lower_bound() ? ", or more" : ""),
+         UseOf(quota.used_files(), quota.max_files(), FormatCount)});
   return RenderPage(
       {"quotas", MenuItem::kQuotas, /*auto_refresh=*/true},
       HtmlOf(Heading1("Quotas"_html, HtmlOf("Directory limits. To set one: <code>appendfs quota "
@@ -178,7 +180,7 @@ Html RulesPage(const v1::ListRotationResponse& rotation, const v1::ListExpiryRes
   for (const v1::ExpiryInfo& rule : expiry.directories())
     expiring.Row({RulePath(rule.path(), rule.problem()), RulePeriod(rule.after_seconds()),
                   ExpirySize(rule), HtmlOf(FormatCount(rule.files())),
-                  HtmlOf(BytesToString(rule.bytes()))});
+                  HtmlOf(rule.is_lower_bound() ? "at least " : "", BytesToString(rule.bytes()))});
   return RenderPage(
       {"rules", MenuItem::kRules, /*auto_refresh=*/true},
       HtmlOf(
@@ -200,7 +202,8 @@ Html TrashPage(const v1::ListTrashResponse& trash, uint64_t now_ns) {
     const uint64_t left_ns = file.until_ns() - std::min(file.until_ns(), now_ns);
     table.Row(
         {HtmlOf("<bdi>"_html, file.path(), "</bdi> <small>id "_html, file.inode(), "</small>"_html),
-         HtmlOf(BytesToString(file.bytes())), HtmlOf(FormatAge(file.deleted_ns(), now_ns)),
+         HtmlOf(file.is_lower_bound() ? "at least " : "", BytesToString(file.bytes())),
+         HtmlOf(FormatAge(file.deleted_ns(), now_ns)),
          HtmlOf("<bdi>"_html, file.deleted_by(), "</bdi>"_html),
          file.until_ns() == 0 ? HtmlOf("still open"_html)
                               : HtmlOf(DurationToString(left_ns / 1'000'000'000 * 1000))});

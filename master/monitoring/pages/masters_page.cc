@@ -48,7 +48,8 @@ Html RenderMasters(const v1::ListMastersResponse& masters, int http_distance) {
     const bool known = !follows || master.member().member_id() == masters.self();
     table.Row({LinkTo(master, http_distance), RoleOf(master, known),
                HtmlOf(master.reachable() ? FormatCount(master.behind()) : "–"),
-               HtmlOf(master.sync_us() > 0
+               HtmlOf(master.sync_us() > 0 &&
+                              (master.reachable() || master.member().member_id() == masters.self())
                           ? FormatMilliseconds(static_cast<double>(master.sync_us()) / 1000)
                           : "–"),
                HtmlOf(master.program_version())},

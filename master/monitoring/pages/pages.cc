@@ -8,6 +8,7 @@
 #include "common/web/template.h"
 #include "master/activity/activity_monitor.h"
 #include "master/expiry/expiry_monitor.h"
+#include "master/jobs/quota_usage.h"
 #include "master/monitoring/cluster_status.h"
 #include "master/monitoring/pages/list_pages.h"
 #include "master/monitoring/pages/path_answers.h"
@@ -16,7 +17,6 @@
 #include "master/monitoring/pages/status_page.h"
 #include "master/rotation/rotation_driver.h"
 #include "master/sessions/client_list.h"
-#include "master/state/quota_list.h"
 
 namespace appendfs {
 namespace {
@@ -128,7 +128,8 @@ HttpServer::Pages ClusterPages(const PageSource& source) {
       {"/grep", [](const Request&) { return ToPage(GrepInstructions()); }},
       {"/clients", of([](const PageContext& context, const Query&) { return Clients(context); })},
       {"/quotas", of([](const PageContext& context, const Query&) {
-         return AnswerWith(ListQuotas(*context.master.log.Snapshot(), ""), QuotasPage);
+         return AnswerWith(ListQuotasWithGrowth(context.master.log, context.master.chunks, ""),
+                           QuotasPage);
        })},
       {"/rules", of(Rules)},
       {"/trash", of(Trashed)},

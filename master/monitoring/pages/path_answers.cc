@@ -64,8 +64,9 @@ absl::StatusOr<Html> ShowDirectory(const PageContext& context,
   for (const v1::DirectoryEntry& name : view.names.entries())
     if (name.entry().has_tail() && name.entry().tail().state() != v1::PARKED)
       tails.push_back(name.entry().tail());
-  const std::vector<uint64_t> lengths = QueryTailLengths(context.master.chunks, tails);
-  for (size_t i = 0; i < lengths.size(); ++i) view.tail_lengths[tails[i].inode()] = lengths[i];
+  const auto lengths = TailLengthsFrom(context.master.chunks)(tails);
+  for (size_t i = 0; i < lengths.size(); ++i)
+    view.tail_lengths[tails[i].inode()] = lengths[i].value_or(0);
   return DirectoryPage(view);
 }
 

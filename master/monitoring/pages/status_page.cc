@@ -65,6 +65,8 @@ std::string TimeUntilFull(const StatusView& view, uint64_t free) {
 Html FreeSpaceTile(const StatusView& view) {
   const uint64_t usable = view.status.usable_available_bytes();
   const uint64_t capacity = view.status.usable_capacity_bytes();
+  if (capacity == 0)
+    return Tile("Free space", HtmlOf("–"), HtmlOf("too few chunkservers are alive"));
   Html more = HtmlOf(
       "for files, of "_html, BytesToString(capacity), "</p><p>"_html, FillBar(capacity, usable),
       " used</p><p>raw: "_html, BytesToString(view.status.available_bytes()), " free of "_html,

@@ -20,8 +20,8 @@ class ArrivalTest : public ExpiryFixture {
     clock_.now += std::chrono::milliseconds(1);
     APPENDFS_ASSIGN_OR_RETURN(const ArrivalTrial trial,
                               ArrivalTrial::Begin(Snapshot(), op, clock_.WallNanos()));
-    APPENDFS_RETURN_IF_ERROR(
-        trial.Check([](const auto& tails) { return std::vector<uint64_t>(tails.size(), 900); }));
+    APPENDFS_RETURN_IF_ERROR(trial.Check(
+        [](const auto& tails) { return std::vector<std::optional<uint64_t>>(tails.size(), 900); }));
     EXPECT_FALSE(Apply(op).has_error());
     return absl::OkStatus();
   }

@@ -30,7 +30,9 @@ class ExpiryTest : public ExpiryFixture {
          .is_open = [this](InodeId inode) { return open_->IsOpen(inode); },
          .is_open_to_append = [this](InodeId inode) { return open_->IsOpenToAppend(inode); },
          .tail_lengths =
-             [](const auto& tails) { return std::vector<uint64_t>(tails.size(), 900); }},
+             [](const auto& tails) {
+               return std::vector<std::optional<uint64_t>>(tails.size(), 900);
+             }},
         [] { return false; });
   }
   // Sets a rule as the command does, which leaves out the limits that it does not mention.

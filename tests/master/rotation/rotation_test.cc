@@ -51,7 +51,7 @@ class RotationTest : public ExpiryFixture {
             .is_open_to_append = [this](InodeId log) { return open_->HasReportedWriter(log); },
             .tail_lengths =
                 [this](const auto& tails) {
-                  return std::vector<uint64_t>(tails.size(), tail_length_);
+                  return std::vector<std::optional<uint64_t>>(tails.size(), tail_length_);
                 }};
   }
   void OpenToAppend(uint64_t file) {
