@@ -68,12 +68,10 @@ in_previous_release() {
   git archive "$UPGRADE_FROM" | tar -x -C "$previous"
   (
     cd "$previous" || exit
-    # That release was built with Debian's compiler, and its packages must depend on Debian's C++
-    # runtime, also if this machine prefers that of its GCC 16.
-    LD_LIBRARY_PATH=/usr/lib/$(/usr/bin/g++ -print-multiarch)
-    export LD_LIBRARY_PATH
+    # That release was built with Debian's compiler.
     CXX="ccache /usr/bin/g++" configure build -Dtests=false -Doptimization=0
-    ./dev "$@"
+    # Its packages must depend on Debian's C++ runtime, also if this machine prefers that of GCC 16.
+    LD_LIBRARY_PATH=/usr/lib/$(/usr/bin/g++ -print-multiarch) ./dev "$@"
   )
 }
 
