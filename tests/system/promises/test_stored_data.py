@@ -44,7 +44,8 @@ def check_all_is_there(cluster: Cluster, release: Path) -> None:
     assert written == [f"acknowledged {n + 1}" for n in range(len(written))]
     assert acknowledged <= len(written) <= acknowledged + 1
     quotas = json.loads((release / "quotas.json").read_text(encoding="utf-8"))
-    assert cluster.json("quota", "ls") == quotas
+    at_rest = {"growing_bytes": 0, "is_lower_bound": False}  # keys that came with 0.7.0
+    assert cluster.json("quota", "ls") == [at_rest | quota for quota in quotas]
     settings = {one["name"]: one for one in cluster.json("admin", "config", "get")}
     assert settings["repair-rate"]["value"] == 50 << 20 and settings["repair-rate"]["kept"]
     keep_days = 30

@@ -37,6 +37,7 @@ def test_status_after_a_restore_advises_inviting_the_chunkservers(
         def ask() -> list[str]:
             said = run(APPENDFS, "admin", "status", "--json", env=as_root, check=False)
             assert said.stdout, said.stderr
+            assert "has not heard from all chunkservers yet" not in said.stdout
             return list(json.loads(said.stdout)["reasons"])
 
         reasons = wait_until(ask)
