@@ -122,8 +122,9 @@ class ServerNode::Process::Fetcher final : public ChunkFetcher {
     ServerNode& to = *owner_.world_.ServerAt(address);
     request.set_handle(handle.value());
     request.set_offset(offset);
-    // Force several pieces, as with large chunks.
-    request.set_length(std::min<uint32_t>(length, 1500));
+    // Force several pieces, as with large chunks. Each costs a round trip, so they grow: a real
+    // copy takes at most a few dozen.
+    request.set_length(std::min(length, std::max(1500u, static_cast<uint32_t>(offset / 8))));
     APPENDFS_ASSIGN_OR_RETURN(ReadResult result,
                               CallAndWait<ReadResult>(owner_.world_, owner_.node_.host, to.host,
                                                       seconds(1), [&to, request](auto reply) {
@@ -147,8 +148,8 @@ class ServerNode::Process::Fetcher final : public ChunkFetcher {
 
 class ServerNode::Process::Master final : public RegistryClient {
  public:
-  Master(Process& owner, MasterNode& to, Duration timeout)
-      : owner_(owner), to_(to), timeout_(timeout) {}
+  Master(Process& owner, const std::string& address, Duration timeout)
+      : owner_(owner), address_(address), timeout_(timeout) {}
   absl::StatusOr<v1::RegisterResponse> Register(const v1::RegisterRequest& request) override {
     return Call<v1::RegisterResponse>([request](SimLeader& leader_state, auto reply) {
       leader_state.chunks().Register(request, [&leader_state, reply](auto response) {
@@ -183,15 +184,18 @@ class ServerNode::Process::Master final : public RegistryClient {
  private:
   template <class Response, class Serve>
   absl::StatusOr<Response> Call(Serve serve) {
+    // The leader lists a new master before that has started.
+    MasterNode* to = owner_.world_.MasterAt(address_);
+    if (!to) return MakeError(v1::UNREACHABLE, StrCat(address_, " refuses the connection"));
     return CallAndWait<Response>(
-        owner_.world_, owner_.node_.host, to_.host, timeout_,
-        [&to = to_, serve](Network::Reply<Response> reply) {
-          to.Answer<Response>(false, std::move(reply), serve);
+        owner_.world_, owner_.node_.host, to->host, timeout_,
+        [to, serve](Network::Reply<Response> reply) {
+          to->Answer<Response>(false, std::move(reply), serve);
         },
         cancelled_);
   }
   Process& owner_;
-  MasterNode& to_;
+  const std::string address_;
   const Duration timeout_;
   const std::shared_ptr<bool> cancelled_ = std::make_shared<bool>(false);
 };
@@ -264,14 +268,14 @@ absl::Status ServerNode::Process::Start() {
 
 void ServerNode::Process::FindMaster() {
   if (world_.members.empty()) {
-    master_ = std::make_unique<Master>(*this, *world_.masters.front(), milliseconds(800));
+    master_ = std::make_unique<Master>(*this, world_.masters.front()->host.name, milliseconds(800));
     return;
   }
   std::vector<std::string> addresses;
   for (const MemberNode* member : world_.members) addresses.push_back(member->host.name);
   auto leader_client = std::make_unique<LeaderClient>(
       addresses, [this](const std::string& address, Duration timeout) {
-        return std::make_unique<Master>(*this, *world_.MasterAt(address), timeout);
+        return std::make_unique<Master>(*this, address, timeout);
       });
   handler_->SetNewLeaderCallback([this, leader_client =
                                             leader_client.get()](const v1::GreetRequest& request) {

@@ -226,7 +226,10 @@ void Simulation::CheckMasters() {
   const RaftInvariantChecker& checker = *world_.raft_checker;
   auto behind = [&]() -> std::string {
     for (const v1::MasterMember& master : checker.masters().masters()) {
-      const MemberNode* member = world_.Member(MemberId(master.member_id()));
+      const MemberId id(master.member_id());
+      // A join can commit after the fault that proposed it has given up.
+      if (!world_.Member(id)) JoinMaster(id);
+      const MemberNode* member = world_.Member(id);
       if (!member->host.up) return StrCat(member->host.name, " is down");
       if (member->position() != checker.position())
         return StrCat(member->host.name, " is at entry ", member->position().index, " of ",
