@@ -27,6 +27,7 @@ absl::StatusOr<v1::ListUnknownResponse> ListAllUnknown(
 std::vector<LostFile> GroupByFile(std::span<const v1::UnknownChunk> chunks) {
   std::map<uint64_t, LostFile> files;
   for (const v1::UnknownChunk& chunk : chunks) {
+    if (chunk.length() == 0) continue;
     LostFile& file = files[chunk.inode()];
     file.inode = chunk.inode();
     if (!chunk.path().empty()) file.path = chunk.path();

@@ -22,6 +22,8 @@ struct LostFile {
   std::string path;                      // empty if the file was created after the backup
   std::vector<v1::UnknownChunk> chunks;  // sorted by file offset
 };
+// Leaves out empty chunks. The offset of a preallocated one is only a prediction, so it does not
+// show that the file had any data before it.
 std::vector<LostFile> GroupByFile(std::span<const v1::UnknownChunk> chunks);
 
 // Drops the chunks that start before `end`, the file's length in the backup. The restored file

@@ -13,6 +13,7 @@ v1::UnknownChunk Piece(uint64_t handle, uint64_t inode, uint64_t offset,
   piece.set_handle(handle);
   piece.set_inode(inode);
   piece.set_offset(offset);
+  piece.set_length(10);
   piece.set_path(path);
   return piece;
 }
@@ -64,6 +65,15 @@ TEST(LostFiles, CutBytesAtTheOffsetOfTheNextChunk_ComeAfterIt) {
   chunks[0].add_replicas();
   for (int i = 0; i < 3; ++i) chunks[1].add_replicas();
   EXPECT_THAT(Handles(GroupByFile(chunks).at(0)), ElementsAre(9, 7));
+}
+
+TEST(LostFiles, PreallocatedChunk_IsNoEvidenceOfMissingData) {
+  std::vector<v1::UnknownChunk> chunks = {Piece(7, 1, 0), Piece(8, 1, 2000), Piece(9, 2, 2000)};
+  chunks[1].set_length(0);
+  chunks[2].set_length(0);
+  const std::vector<LostFile> files = GroupByFile(chunks);
+  ASSERT_EQ(files.size(), 1u);
+  EXPECT_THAT(Handles(files[0]), ElementsAre(7));
 }
 
 TEST(LostFiles, Replicas_OfOneEpoch_LongestFirst) {

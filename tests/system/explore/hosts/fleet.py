@@ -97,7 +97,8 @@ class Site(Hosts):
             self.kill(name)
             start_with_token(name, "server")
         wait_until(lambda: self.admin_status()["servers_alive"] == len(self.servers), PATIENCE)
-        wait_until(lambda: self.cli("admin", "restored", "--save-to", saved), PATIENCE)
+        # Not retried: a second attempt would only complain about the files of the first.
+        self.cli("admin", "restored", "--save-to", saved)
         self.kill(first.name)
         master("--data-dir", first.place, "--forget-unknown")
         self.start(first.name)
