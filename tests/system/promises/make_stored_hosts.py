@@ -1,7 +1,7 @@
 """Makes the data of hosts.tar.xz: hosts with a directory each. Three have an owner, as release
 0.5.0 recommended: one is retired, one is stopped, and one is killed during an outage with lines in
 its spool. Since 0.6.0 there is also a pool with a host without an owner, and a reader of that pool.
-make_stored.sh runs this in its namespaces:
+Since 0.7.0 the pool has a pattern. make_stored.sh runs this in its namespaces:
 
     APPENDFS_STAGE=STAGE python3 -m promises.make_stored_hosts
 """
@@ -26,6 +26,7 @@ RETIRED, STOPPED, KILLED = "web3", "web2", "web1"
 ROTATED_AT, DELIVERED, WRITTEN = 100, 200, 300
 POOL, POOL_HOST, POOL_READER = "/pool", "node1", "laptop"
 EACH_BYTES = 20 << 30
+SERVICE, SERVICE_BYTES, SERVICE_DAYS = "audit", 2 << 30, 90
 
 
 def log_lines(host: LoggerMount, first: int, end: int) -> None:
@@ -42,12 +43,16 @@ def fill_pool(cluster: ReleaseCluster) -> None:
     enrol(POOL_HOST, "--per-host", "--rights", "append", "--retire-after", "365d")
     enrol(POOL_READER, "--rights", "read", "--read-as", f"{WWW_DATA}:{WWW_DATA}")
     cluster.cli("expire", POOL, "--above", f"{EACH_BYTES}B", "--each", "--yes")
+    cluster.cli("expire", f"{POOL}/*/{SERVICE}", "--above", f"{SERVICE_BYTES}B", "--yes")
+    cluster.cli("retain", f"{POOL}/*/{SERVICE}", f"{SERVICE_DAYS}d")
     with logger_mount(cast(Cluster, cluster), POOL_HOST, identity=POOL_HOST,
                       options="spool_size=16M,local_lock") as host:
         for name, owner in ("app.log", WWW_DATA), ("auth.log", 0):
             run("install", "-m", "600", "-o", owner, "/dev/null", host.point / name)
         log_lines(host, 0, DELIVERED)
         append_synced(host.point / "auth.log", lines("auth.log", 0, 1))
+        (host.point / SERVICE).mkdir()
+        append_synced(host.point / SERVICE / "app.log", lines(SERVICE, 0, 1))
         cluster.cli("umount", "--wait", "1m", host.point)
 
 

@@ -12,8 +12,8 @@ from harness.joined_host import problems
 from harness.logger_mount import logger_mount
 from harness.logs import contents
 from promises.make_stored_hosts import (
-    DELIVERED, EACH_BYTES, KILLED, POOL, POOL_HOST, POOL_READER, RETIRED, ROTATED_AT, STOPPED,
-    WRITTEN, log_lines,
+    DELIVERED, EACH_BYTES, KILLED, POOL, POOL_HOST, POOL_READER, RETIRED, ROTATED_AT, SERVICE,
+    SERVICE_BYTES, SERVICE_DAYS, STOPPED, WRITTEN, log_lines,
 )
 from promises.make_stored_rotated import lines
 from promises.stored_cluster import MADE_AT, RELEASES, StoredCluster, private_network
@@ -23,6 +23,7 @@ pytestmark = pytest.mark.several_masters
 
 ARCHIVES = [path for release in RELEASES for path in release.glob("hosts.tar.xz")]
 WITH_POOL = [path for path in ARCHIVES if path.parent.name != "0.5.0"]
+WITH_PATTERN = [path for path in WITH_POOL if path.parent.name != "0.6.0"]
 
 
 @pytest.mark.parametrize("stored", ARCHIVES, ids=lambda path: path.parent.name)
@@ -77,3 +78,24 @@ def test_pool_keeps_its_limit_its_host_and_its_reader(stored: Path) -> None:
         assert log.stdout == lines(POOL_HOST, 0, WRITTEN)
         private = run(APPENDFS, "cat", f"/{POOL_HOST}/auth.log", env=reader, check=False)
         assert not private.stdout and "permission denied" in private.stderr.lower()
+
+
+@pytest.mark.parametrize("stored", WITH_PATTERN, ids=lambda path: path.parent.name)
+def test_pattern_keeps_its_rules_and_spooled_lines_their_times(stored: Path) -> None:
+    with private_network(), contextlib.closing(StoredCluster(stored, MADE_AT)) as cluster:
+        made = max(path.stat().st_mtime for path in cluster.dir.glob(f"spool-{KILLED}/*"))
+        wait_until(lambda: cluster.all_masters_vote(3), PATIENCE)
+        later = f"{POOL}/later/{SERVICE}"
+        cluster.cli("mkdir", "-p", later)
+        for directory in f"{POOL}/{POOL_HOST}/{SERVICE}", later:
+            expiry, retention = (
+                {one["path"]: one for one in cluster.json(verb, directory)["directories"]}
+                [f"{POOL}/*/{SERVICE}"] for verb in ("expire", "retain"))
+            assert expiry["each_bytes"] == SERVICE_BYTES
+            assert retention["keep_seconds"] == SERVICE_DAYS * 86400
+
+        with logger_mount(cluster, KILLED, identity=KILLED) as host:
+            host.await_drained()
+        found = cluster.cli("grep", "-h", "--until", f"@{int(made) + 2}", "line",
+                            f"/hosts/{KILLED}/app.log")
+        assert found.stdout == lines(KILLED, 0, WRITTEN)
