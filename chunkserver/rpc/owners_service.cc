@@ -22,6 +22,7 @@ grpc::ServerUnaryReactor* OwnersService::List(grpc::CallbackServerContext* conte
       item.set_inode(replica.state.identity.inode.value());
       item.set_base_offset(replica.state.identity.base_offset);
       item.set_length(replica.state.durable_length);
+      item.set_damaged(replica.state.damaged);
     }
     reactor->Finish(grpc::Status::OK);
   });

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "absl/strings/str_format.h"
 #include "common/ids.h"
 
 namespace appendfs::cli {
@@ -43,6 +44,15 @@ std::vector<LostFile> GroupByFile(std::span<const v1::UnknownChunk> chunks) {
   }
   std::ranges::stable_sort(list, {}, &LostFile::path);
   return list;
+}
+
+absl::Status CheckIntactQuorum(const v1::UnknownChunk& chunk) {
+  const int damaged = static_cast<int>(chunk.damaged_replicas());
+  if (damaged == 0 || chunk.replicas_size() - damaged >= kWriteQuorum) return absl::OkStatus();
+  return MakeError(v1::REPLICA_DAMAGED,
+                   absl::StrFormat("chunk %u is damaged on %d of %d chunkservers, so data may be "
+                                   "missing: copy their files %016x.data or .zst by hand",
+                                   chunk.handle(), damaged, chunk.replicas_size(), chunk.handle()));
 }
 
 void DropRestoredChunks(LostFile& file, uint64_t end) {

@@ -26,6 +26,10 @@ struct LostFile {
 // show that the file had any data before it.
 std::vector<LostFile> GroupByFile(std::span<const v1::UnknownChunk> chunks);
 
+// Returns an error if the chunk's damaged replicas may have acknowledged data that its intact ones
+// lack. The chunk's length does not show this, because a damaged replica may report any length.
+absl::Status CheckIntactQuorum(const v1::UnknownChunk& chunk);
+
 // Drops the chunks that start before `end`, the file's length in the backup. The restored file
 // already contains that data; merged chunks are an example.
 void DropRestoredChunks(LostFile& file, uint64_t end);

@@ -140,6 +140,11 @@ absl::StatusOr<ExitCode> SaveLostFiles(const Context& context, const std::string
   bool all = unknown.silent().empty() && lost.size() == unknown.chunk_count() &&
              !MayHaveOrphanedObjects(unknown);
   for (const SavedFile& file : files) all = all && file.failure.ok() && file.gaps.empty();
+  for (const v1::UnknownChunk& chunk : lost) {
+    const absl::Status intact = CheckIntactQuorum(chunk);
+    if (!intact.ok()) context.Warn(std::string(intact.message()));
+    all = all && intact.ok();
+  }
   if (!output.json) {
     for (const v1::ServerAddress& server : unknown.silent())
       output.out << "chunkserver " << server.server_id() << " (" << server.address()

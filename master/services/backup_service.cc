@@ -55,8 +55,12 @@ absl::Status FindUnknown(const Context& caller, const v1::ServerInfo& server,
       if (known || garbage) continue;
       v1::UnknownChunk& chunk = unknown[item.handle()];
       chunk.set_handle(item.handle());
-      chunk.set_inode(item.inode());
-      chunk.set_offset(item.base_offset());
+      // A damaged replica may not know its file.
+      if (!item.damaged() || chunk.inode() == 0) {
+        chunk.set_inode(item.inode());
+        chunk.set_offset(item.base_offset());
+      }
+      chunk.set_damaged_replicas(chunk.damaged_replicas() + item.damaged());
       chunk.set_length(std::max(chunk.length(), item.length()));
       v1::ServerAddress& replica = *chunk.add_replicas();
       replica.set_server_id(server.server_id());

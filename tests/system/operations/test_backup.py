@@ -235,3 +235,40 @@ def test_second_restore_can_save_all_newer_data(
     found += "".join(file.read_text() for file in (tmp_path / "saved").glob("*"))
     written = {f"{name} {line}" for name in ("old", "empty", "new") for line in "123"}
     assert set(found.splitlines()) == written | {"old 0"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("damaged", [["cs3"], ["cs2", "cs3"], ["cs1", "cs2", "cs3"]], ids="+".join)
+def test_saved_data_is_complete_only_with_a_quorum_of_intact_replicas(
+    make_cluster: Callable[..., Cluster], tmp_path: Path, damaged: list[str]
+) -> None:
+    cluster = make_cluster(mounts=1, closed=False)
+    os.mknod(cluster.m / "log")
+    cluster.kill("mount1")
+    cluster.cli("admin", "backup", tmp_path / "backup")
+    cluster.cli("append", "/log", input="after the backup\n")
+    handle = cluster.admin_file("/log")["chunks"][0]["handle"]
+    wait_until(lambda: len(raw_chunks(cluster, handle)) == 3, what="its bytes out of the journals")
+    cluster.sync_chunks()
+
+    data_dir = lose_the_disk(cluster, tmp_path / "lost")
+    for name in damaged:
+        cluster.kill(name)
+        # Without its sidecar, a replica reports no file and no length.
+        [sidecar] = (cluster.dir / name).glob(f"chunks/*/{handle:016x}.meta")
+        sidecar.write_bytes(b"damaged")
+        cluster.restart(name)
+    master("--data-dir", data_dir, "--restore", tmp_path / "backup")
+    cluster.restart("master")
+    cluster.wait_safe_mode_left()
+    wait_until(lambda: not cluster.json("admin", "restored", check=False)["silent"])
+
+    result = cluster.cli("admin", "restored", "--save-to", tmp_path / "saved", check=False)
+    saved = [file.read_text() for file in (tmp_path / "saved").glob("log.recovered-*")]
+    assert saved == ([] if len(damaged) == 3 else ["after the backup\n"]), result.stdout
+    if len(damaged) == 1:
+        assert result.returncode == 0, result.stdout
+    else:
+        assert result.returncode == 7, result.stdout
+        assert f"damaged on {len(damaged)} of 3 chunkservers" in result.stderr
+        assert f"{handle:016x}.data" in result.stderr
