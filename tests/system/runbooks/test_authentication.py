@@ -20,6 +20,8 @@ def test_enrol_and_revoke_a_host(site: Site) -> None:
     site.type(section("Revoke an identity").quoted("identities rm"))
     refusal = host.shell("appendfs ls /hosts", check=False)
     assert refusal.returncode and "revoked" in refusal.stderr
+    wait_until(lambda: "lines may be missing from web7" in site.type("appendfs admin status || :"))
+    site.type(section("Revoke an identity").quoted("sessions dismiss"))
     site.check()
 
 
@@ -31,11 +33,14 @@ def test_restricted_client(site: Site) -> None:
     host.shell(append, input="allowed\n")
     site.await_output("appendfs cat /web/web7/own.log", "allowed")
     assert host.shell("ls /mnt/logs").stdout == "own.log\n"
-    assert host.shell("rm /mnt/logs/own.log", check=False).returncode
+    host.shell("rm /mnt/logs/own.log")
+    site.await_output("appendfs cat '/web/web7/own.log.*'", "allowed")
+    host.shell(append, input="allowed again\n")
+    site.await_output("appendfs cat /web/web7/own.log", "allowed again")
     site.type(runbook.quoted("identities change"))
     # The spool may accept a line before the host knows of the change, but the cluster does not.
     wait_until(lambda: host.shell(append, input="forbidden\n", check=False).returncode)
-    assert site.type("appendfs cat /web/web7/own.log") == "allowed\n"
+    assert site.type("appendfs cat /web/web7/own.log") == "allowed again\n"
     site.rotate()
 
 
