@@ -105,7 +105,9 @@ def fill_image(root: Path) -> None:
     for name in ("appendfs-csi", "mount.appendfs"):
         program = STAGE / "sbin" / name
         run("strip", "-o", root / "usr/sbin" / name, program)
-        run("cp", "-L", "--parents", *re.findall(r"/\S+", run("ldd", program).stdout), root)
+        # The image has no ld.so.cache, so only libraries in the default directories would be found.
+        libraries = run("/lib64/ld-linux-x86-64.so.2", "--inhibit-cache", "--list", program).stdout
+        run("cp", "-L", "--parents", *re.findall(r"/\S+", libraries), root)
 
 
 class KubeletNode:
