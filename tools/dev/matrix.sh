@@ -174,7 +174,7 @@ matrix_latest() {
 # unpack_arm64_libraries ROOT: unpacks them instead of installing them, because not all can be
 # installed next to those of the machine's own architecture.
 unpack_arm64_libraries() {
-  local root=$1 state=$1.apt libraries=(libgtest-dev libgmock-dev) package
+  local root=$1 state=$1.apt libraries=(libgtest-dev libgmock-dev libatomic1) package
   [ ! -d "$root" ] || return 0
   for package in "${BUILD_PACKAGES[@]}"; do
     [[ $package != *-dev ]] || libraries+=("$package")
@@ -187,6 +187,8 @@ unpack_arm64_libraries() {
   for package in "$state"/archives/*.deb; do
     dpkg-deb -x "$package" "$state/root"
   done
+  # Abseil links with it, and only the packages of Debian's GCC have this name.
+  ln -s libatomic.so.1 "$state/root/usr/lib/aarch64-linux-gnu/libatomic.so"
   local link
   find "$state/root" -lname '/*' | while read -r link; do
     ln -sfn "$root$(readlink "$link")" "$link"
@@ -197,13 +199,17 @@ unpack_arm64_libraries() {
 
 matrix_arm64() {
   local directory=$BUILD-arm64
-  local root=$PWD/$directory/root
-  # Debian's cross GCC is too old, and only supplies the linker and the standard library.
-  install_packages clang-22 g++-aarch64-linux-gnu qemu-user
+  local root=$PWD/$directory/root runtime=$UNPACKED/arm64-runtime gcc
+  # Neither Debian nor conda-forge has GCC 16 as a cross compiler, so Clang uses its runtime.
+  install_packages clang-22 binutils-aarch64-linux-gnu qemu-user
+  command -v micromamba >/dev/null || die "matrix: arm64 needs micromamba, which is not in PATH"
+  [ -d "$runtime" ] || micromamba create -q -y -p "$runtime" --override-channels -c conda-forge \
+    {libstdcxx,libgcc}-devel_linux-aarch64=16 >&2 </dev/null
+  gcc=$(echo "$runtime"/lib/gcc/aarch64-conda-linux-gnu/*)
   unpack_arm64_libraries "$root"
   cat >"$directory/cross.ini" <<TEXT
 [binaries]
-cpp = ['clang++-22', '--target=aarch64-linux-gnu', '--sysroot=$root', '--gcc-toolchain=/usr']
+cpp = ['clang++-22', '--target=aarch64-linux-gnu', '--sysroot=$root', '--gcc-install-dir=$gcc']
 ar = 'aarch64-linux-gnu-ar'
 strip = 'aarch64-linux-gnu-strip'
 pkgconfig = 'pkg-config'
@@ -221,7 +227,7 @@ TEXT
   configure "$directory/build" --cross-file "$directory/cross.ini" -Doptimization=0 -Dconsensus=disabled
   compile "$directory/build" tests/chunkserver/store/disk_formats_test
   # The default processor has pointer authentication, which makes the tests ten times slower.
-  qemu-aarch64 -cpu cortex-a72 -L "$root" \
+  qemu-aarch64 -cpu cortex-a72 -L "$root" -E "LD_LIBRARY_PATH=$gcc" \
     "$directory/build/tests/chunkserver/store/disk_formats_test" --gtest_brief=1
 }
 
