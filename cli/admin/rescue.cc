@@ -164,7 +164,7 @@ void PrintSavedFile(const SavedFile& file, Output& output) {
     output.out << "not saved: " << file.failure.message() << std::endl;
     return;
   }
-  output.out << file.bytes << " bytes" << (file.gaps.empty() ? ", complete" : "");
+  output.out << file.bytes << " bytes" << (file.IsWhole() ? ", complete" : "");
   if (!file.path.empty())
     output.out << ", belongs at byte " << file.offset << " of " << PrintableName(file.path);
   else
@@ -178,10 +178,7 @@ void PrintSavedFile(const SavedFile& file, Output& output) {
 }
 
 void PrintSaved(const std::string& directory, const std::vector<SavedFile>& files, Output& output) {
-  const auto is_whole = [](const SavedFile& file) {
-    return file.failure.ok() && file.gaps.empty();
-  };
-  const auto whole = std::ranges::count_if(files, is_whole);
+  const auto whole = std::ranges::count_if(files, &SavedFile::IsWhole);
   if (output.json) {
     Json json;
     AddBytes(json, "directory", directory);
@@ -193,6 +190,7 @@ void PrintSaved(const std::string& directory, const std::vector<SavedFile>& file
       AddBytes(one, "local", file.local);
       one["bytes"] = file.bytes;
       one["offset"] = file.offset;
+      one["whole"] = file.IsWhole();
       AddBytes(one, "beginning", TextBeforeNewline(file.beginning));
       one["missing"] = Json::array();
       for (const SavedFile::Gap& gap : file.gaps)

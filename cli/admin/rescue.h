@@ -29,6 +29,9 @@ struct SavedFile {
   std::vector<Gap> gaps;     // ranges missing from the saved file
   absl::Status failure;      // set if the local file could not be written
   bool is_left_out = false;  // not a whole file, but the result of Rescue::SaveIfLeftOut
+  bool is_in_doubt = false;  // damaged replicas may have more of the file
+
+  bool IsWhole() const { return failure.ok() && gaps.empty() && !is_in_doubt; }
 };
 
 // Saves the orphaned chunks of each file below a new local directory: as PATH.recovered-HANDLE if

@@ -1,10 +1,12 @@
 // `appendfs admin restored`: lists and recovers data that is newer than the restored backup.
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <memory>
 #include <optional>
 #include <ostream>
+#include <set>
 #include <vector>
 
 #include "cli/admin/rescue.h"
@@ -129,22 +131,26 @@ absl::StatusOr<ExitCode> SaveLostFiles(const Context& context, const std::string
                 Progress::IsTerminal() && !output.json);
   std::vector<SavedFile> files;
   const std::vector<v1::UnknownChunk> lost(unknown.chunks().begin(), unknown.chunks().end());
-  const auto add = [&](std::optional<SavedFile> saved) {
+  std::set<uint64_t> inodes_in_doubt;
+  for (const v1::UnknownChunk& chunk : lost) {
+    const absl::Status intact = CheckIntactQuorum(chunk);
+    if (intact.ok()) continue;
+    context.Warn(std::string(intact.message()));
+    inodes_in_doubt.insert(chunk.inode());
+  }
+  const auto add = [&](uint64_t inode, std::optional<SavedFile> saved) {
     if (!saved) return;
+    // A chunk whose replicas have all lost their inode may belong to any file.
+    saved->is_in_doubt = inodes_in_doubt.contains(inode) || inodes_in_doubt.contains(0);
     PrintSavedFile(*saved, output);
     files.push_back(*std::move(saved));
   };
-  for (LostFile& file : GroupByFile(lost)) add(rescue.Save(std::move(file)));
-  for (const v1::UnknownChunk& chunk : lost) add(rescue.SaveIfLeftOut(chunk));
+  for (const LostFile& file : GroupByFile(lost)) add(file.inode, rescue.Save(file));
+  for (const v1::UnknownChunk& chunk : lost) add(chunk.inode(), rescue.SaveIfLeftOut(chunk));
   PrintSaved(directory, files, output);
-  bool all = unknown.silent().empty() && lost.size() == unknown.chunk_count() &&
-             !MayHaveOrphanedObjects(unknown);
-  for (const SavedFile& file : files) all = all && file.failure.ok() && file.gaps.empty();
-  for (const v1::UnknownChunk& chunk : lost) {
-    const absl::Status intact = CheckIntactQuorum(chunk);
-    if (!intact.ok()) context.Warn(std::string(intact.message()));
-    all = all && intact.ok();
-  }
+  const bool all = unknown.silent().empty() && lost.size() == unknown.chunk_count() &&
+                   !MayHaveOrphanedObjects(unknown) && inodes_in_doubt.empty() &&
+                   std::ranges::all_of(files, &SavedFile::IsWhole);
   if (!output.json) {
     for (const v1::ServerAddress& server : unknown.silent())
       output.out << "chunkserver " << server.server_id() << " (" << server.address()

@@ -270,5 +270,6 @@ def test_saved_data_is_complete_only_with_a_quorum_of_intact_replicas(
         assert result.returncode == 0, result.stdout
     else:
         assert result.returncode == 7, result.stdout
+        assert ", complete" not in result.stdout and ", 0 of them complete" in result.stdout
         assert f"damaged on {len(damaged)} of 3 chunkservers" in result.stderr
         assert f"{handle:016x}.data" in result.stderr
