@@ -16,6 +16,7 @@
 #include "master/state/rotation_rules.h"
 #include "master/state/sift_planner.h"
 #include "master/tables/layout.h"
+#include "master/tables/records.h"
 
 namespace appendfs {
 namespace {

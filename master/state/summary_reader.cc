@@ -4,6 +4,7 @@
 #include <string_view>
 #include <utility>
 
+#include "common/log_chain.h"
 #include "common/stamps.h"
 #include "master/state/log_index.h"
 #include "master/state/lost_names.h"
