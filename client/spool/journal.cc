@@ -161,7 +161,8 @@ std::string ReadStamps(const LocalFile& file, uint64_t offset, const spool_forma
     return file.Read(at, bytes.data(), bytes.size()).value_or(0) == bytes.size();
   };
   const auto next = read(offset) ? spool_format::Decode(bytes) : std::nullopt;
-  if (!next || !HasStamps(*next)) return DefaultStamps(batch);
+  if (!next || !HasStamps(*next) || next->bytes > file.Size().value_or(0))
+    return DefaultStamps(batch);
   bytes.resize(next->bytes);
   if (!read(offset + kRecordHeaderBytes) || Crc32c(bytes) != next->crc32c)
     return DefaultStamps(batch);
