@@ -77,10 +77,14 @@ class SearchedServer {
 
 // Returns the matches between the first and the last line of `range`.
 std::string TryEachLine(const v1::SearchRequest& request, std::string_view range) {
-  constexpr int kMaxAlso = 16;  // the server leaves further ones to the client
+  // The server leaves further patterns to the client, and also those that it cannot compile.
+  const int count = request.invert() ? 0 : std::min(request.also_size(), 16);
   LineFinder::Patterns patterns = {*LinePattern::Compile(request.pattern(), request.ignore_case())};
-  for (int i = 0; i < std::min(request.also_size(), kMaxAlso) && !request.invert(); ++i)
-    patterns.push_back(*LinePattern::Compile(request.also(i), request.ignore_case()));
+  for (int i = 0; i < count; ++i) {
+    const auto also = LinePattern::Compile(request.also(i), request.ignore_case(),
+                                           LinePattern::kMaxMemory / count);
+    if (also.ok()) patterns.push_back(*also);
+  }
   std::string lines;
   range.remove_prefix(range.find('\n') + 1);
   for (size_t end = 0; (end = range.find('\n')) != range.npos; range.remove_prefix(end + 1)) {

@@ -132,6 +132,7 @@ class RepeatingCluster final : public ReadingClient, public LogQueries, public S
   }
 
   InodeId root() const override { return kRootInode; }
+  absl::StatusOr<FileStatus> Stat(InodeId) override { return Fail(); }
   absl::StatusOr<FileStatus> Lookup(InodeId, std::string_view) override { return Fail(); }
   absl::StatusOr<DirectoryPage> ReadDirectory(InodeId, std::string_view, uint32_t, bool) override {
     return Fail();
