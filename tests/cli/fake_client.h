@@ -5,6 +5,7 @@
 #include <limits>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <set>
 #include <string>
@@ -168,6 +169,7 @@ class FakeClient : public Client {
     return OpenInode(status.inode, false);
   }
   absl::StatusOr<FileStatus> Lookup(InodeId parent, std::string_view name) override {
+    const std::lock_guard lock(entries_mutex_);
     const Node& directory = nodes.at(parent.value());
     if (directory.status.type != v1::DIRECTORY)
       return MakeError(v1::NOT_DIRECTORY, "not a directory");
@@ -177,6 +179,7 @@ class FakeClient : public Client {
     return AsKnown(InodeId(entry->second));
   }
   absl::StatusOr<FileStatus> Stat(InodeId inode) override {
+    const std::lock_guard lock(entries_mutex_);
     auto node = nodes.find(inode.value());
     if (node == nodes.end()) return MakeError(v1::NO_ENTRY, "no such inode");
     if (node->second.certain_bytes)
@@ -212,6 +215,7 @@ class FakeClient : public Client {
     return Stat(inode);
   }
   absl::Status Unlink(InodeId parent, std::string_view name) override {
+    const std::lock_guard lock(entries_mutex_);
     APPENDFS_ASSIGN_OR_RETURN(FileStatus status, Lookup(parent, name));
     if (status.type == v1::DIRECTORY) return MakeError(v1::IS_DIRECTORY, "is a directory");
     if (nodes.at(status.inode.value()).is_retained) return MakeError(v1::NOT_PERMITTED, "is kept");
@@ -309,6 +313,8 @@ class FakeClient : public Client {
   ClientOptions options_;
   FakeFileLocks locks_;
   uint64_t last_inode_ = 1;
+
+  std::recursive_mutex entries_mutex_;  // `rm -r` removes files from several threads
 };
 
 }  // namespace appendfs::cli
