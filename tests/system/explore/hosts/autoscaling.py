@@ -59,6 +59,9 @@ def flood(trial: Trial) -> None:
     def sizes(directory: Path) -> int:
         return sum(file.stat().st_size for file in directory.rglob("*") if file.is_file())
 
+    def rotated_inodes() -> set[int]:
+        return {file.stat().st_ino for file in rotated_files(log)}
+
     host, top = trial.pick_connected(), trial.site.observer / TOP[1:]
     log = top / host.identity / "catalina.out"
     others = [file for one in trial.logs for file in rotated_files(one)
@@ -66,13 +69,15 @@ def flood(trial: Trial) -> None:
     limit = LIMIT_BYTES
     if trial.draw.random() < 2 / 3:
         limit_size(trial, limit := limit + sizes(top))
-    seen = set(rotated_files(log))
+    seen = wait_until(lambda: [rotated_inodes()])[0]  # a file may expire during the listing
     with opened(host.point / log.name) as descriptor:
         for _ in range(3):
+            # A rotated file above the host's share expires at once, so watch for its successor.
+            seen.add(wait_until(lambda: log.stat().st_ino, PATIENCE, "it exists"))
             write_synced(descriptor, b"debug\n" * (limit // 14))
-            seen |= wait_until(lambda: set(rotated_files(log)) - seen, PATIENCE, "it is rotated")
+            wait_until(lambda: log.stat().st_ino not in seen, PATIENCE, "it is rotated")
             trial.stored()  # the host's other rotated files may go next
-    wait_until(lambda: seen - set(rotated_files(log)), PATIENCE, "it displaces its own files")
+    wait_until(lambda: seen - rotated_inodes(), PATIENCE, "it displaces its own files")
     assert all(file.exists() for file in others), "a flood has displaced another host's file"
     limit_size(trial, LIMIT_BYTES, "--each")
 
