@@ -65,8 +65,13 @@ class ConsensusLogTest : public ::testing::Test {
   }
   static uint64_t BytesIn(const std::string& directory) {
     uint64_t bytes = 0;
-    for (const auto& file : std::filesystem::directory_iterator(directory))
-      bytes += std::filesystem::file_size(file.path());
+    for (const auto& file : std::filesystem::directory_iterator(directory)) {
+      // A background compaction may delete a file after it was listed.
+      std::error_code error;
+      const uint64_t size = file.file_size(error);
+      EXPECT_TRUE(!error || error == std::errc::no_such_file_or_directory) << error.message();
+      if (!error) bytes += size;
+    }
     return bytes;
   }
 
