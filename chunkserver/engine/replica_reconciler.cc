@@ -19,19 +19,21 @@
 namespace appendfs {
 namespace {
 
-// Fetches the time index of the first `length` bytes of another server's replica. Returns
-// NOT_SUPPORTED if the fetcher has no time indexes.
+// Fetches the time index of the first `length` bytes of another server's replica, without the
+// stamps before the offset `stamps_from`. Returns NOT_SUPPORTED if the fetcher has no time indexes.
 absl::StatusOr<TimeIndex> FetchTimeIndex(ChunkFetcher& fetcher, const std::string& address,
-                                         ChunkHandle handle, Epoch epoch, uint64_t length) {
+                                         ChunkHandle handle, Epoch epoch, uint64_t length,
+                                         uint64_t stamps_from) {
   v1::TimeIndexRequest request;
   request.set_handle(handle.value());
   request.set_epoch(epoch.value());
   request.set_known_length(length);
   request.set_limit(UINT32_MAX);
-  request.set_stamps_end(length);
   TimeIndex index;
   for (uint64_t at = 0; at < length; at = index.length()) {
+    const bool with_stamps = at >= stamps_from;
     request.set_offset(at);
+    request.set_stamps_end(with_stamps ? length : 0);
     const absl::StatusOr<v1::TimeIndexResponse> page = fetcher.FetchTimes(address, request);
     APPENDFS_RETURN_IF_ERROR(page.status());
     uint64_t end = page->begin();
@@ -41,6 +43,7 @@ absl::StatusOr<TimeIndex> FetchTimeIndex(ChunkFetcher& fetcher, const std::strin
       index.Extend(end, page->seconds(i), page->exact(i),
                    i < page->written_ms_size() ? page->written_ms(i) : kNoStamp);
     }
+    if (!with_stamps) index.TruncateTo(stamps_from);
     if (index.length() <= at)
       return MakeError(v1::NOT_READY, StrCat("chunk=", handle, ": the time index on ", address,
                                              " ends at ", at, " of ", length, " bytes"));
@@ -49,11 +52,13 @@ absl::StatusOr<TimeIndex> FetchTimeIndex(ChunkFetcher& fetcher, const std::strin
   return index;
 }
 
-// Returns true if the two indexes have different exact times for some byte.
-bool TimesConflict(const TimeIndex& one, const TimeIndex& other) {
+// Returns true if the two indexes have different exact times for some byte. Stamps are compared
+// only from the offset `stamps_from` on.
+bool TimesConflict(const TimeIndex& one, const TimeIndex& other, uint64_t stamps_from) {
   TimeCursor ours(one), theirs(other);
   for (uint64_t at = 0; at < std::min(one.length(), other.length());) {
-    const TimeIndex::Span a = ours.At(at), b = theirs.At(at);
+    const TimeIndex::Span a = at < stamps_from ? ours.ArrivalAt(at) : ours.At(at);
+    const TimeIndex::Span b = theirs.At(at);
     if ((a.exact && b.exact && a.second != b.second) ||
         (std::min(a.written_ms, b.written_ms) > kLostStamp && a.written_ms != b.written_ms))
       return true;
@@ -171,12 +176,17 @@ absl::StatusOr<uint32_t> ReplicaReconciler::ConformPresent(const ConformCommand&
   const uint64_t held = state.durable_length;
   // A copy from an abandoned recovery can pass the checksum: the chunk has continued without its
   // last batches, and their clients have sent them again. Only the append times differ then.
+  // If the arrivals are equal too, both attempts were made in the last second of the common bytes.
+  // So the older stamps are not fetched: there can be two million, and writers are waiting.
+  const TimeIndex own = store_.ReadTimeIndex(handle).value_or(TimeIndex());
+  const uint64_t common = std::min(own.length(), command.length);
+  const uint64_t stamps_from = common == 0 ? 0 : TimeCursor(own).ArrivalAt(common - 1).begin;
   size_t first = 0;
   absl::StatusOr<TimeIndex> times = TimeIndex();
   if (held != command.length || state.mtime_ns != command.mtime_ns)
-    times = FetchTimes(command.Source(), first);
+    times = FetchTimes(command.Source(), stamps_from, first);
   if (times.ok() && times->length() > 0 && !PLANTED(kKeepStaleTimes) &&
-      TimesConflict(store_.ReadTimeIndex(handle).value_or(TimeIndex()), *times)) {
+      TimesConflict(own, *times, stamps_from)) {
     LOG(WARNING) << "chunk=" << handle << " epoch=" << command.epoch
                  << " has other append times than the other replicas; replacing it with a new copy";
     return Replace(command);
@@ -258,7 +268,8 @@ absl::Status ReplicaReconciler::AppendSpans(const ConformCommand& command, const
   return ApplyAndWait(std::move(batches));
 }
 
-absl::StatusOr<TimeIndex> ReplicaReconciler::FetchTimes(const CopySource& source, size_t& first) {
+absl::StatusOr<TimeIndex> ReplicaReconciler::FetchTimes(const CopySource& source,
+                                                        uint64_t stamps_from, size_t& first) {
   if (source.salvage) {
     TimeIndex own = store_.SalvageTimeIndex(source.handle);
     own.TruncateTo(source.length);
@@ -269,8 +280,8 @@ absl::StatusOr<TimeIndex> ReplicaReconciler::FetchTimes(const CopySource& source
   std::optional<std::pair<size_t, TimeIndex>> inexact;
   for (size_t i = 0; i < source.addresses.size(); ++i) {
     const size_t next = (first + i) % source.addresses.size();
-    absl::StatusOr<TimeIndex> times = FetchTimeIndex(fetcher_, source.addresses[next],
-                                                     source.handle, source.epoch, source.length);
+    absl::StatusOr<TimeIndex> times = FetchTimeIndex(
+        fetcher_, source.addresses[next], source.handle, source.epoch, source.length, stamps_from);
     if (times.ok() && LacksTimes(*times)) {  // another source may have the whole index
       if (!inexact) inexact.emplace(next, *std::move(times));
       continue;
@@ -403,7 +414,8 @@ absl::StatusOr<uint32_t> ReplicaReconciler::Import(const ConformCommand& command
   TimeIndex times;
   const auto copy = [&](const CopySource& source) -> absl::Status {
     size_t responsive = first;
-    APPENDFS_ASSIGN_OR_RETURN(const TimeIndex part, FetchTimes(source, responsive));
+    APPENDFS_ASSIGN_OR_RETURN(const TimeIndex part,
+                              FetchTimes(source, /*stamps_from=*/0, responsive));
     const uint64_t base = times.length();
     times.Append(part);
     times.ExtendInexact(base + source.length, /*mtime_ns=*/0);

@@ -84,9 +84,10 @@ class ReplicaReconciler {
                            const Buffer& bytes);
 
   // Fetches the source's time index. It is empty if the source runs a release without time indexes.
-  // `first` is the index of the address to start with, and is set to that of the address that
-  // responded.
-  absl::StatusOr<TimeIndex> FetchTimes(const CopySource& source, size_t& first);
+  // The stamps before the offset `stamps_from` may be left out. `first` is the index of the address
+  // to start with, and is set to that of the address that responded.
+  absl::StatusOr<TimeIndex> FetchTimes(const CopySource& source, uint64_t stamps_from,
+                                       size_t& first);
   // FetchAll passes the verified bytes [from, length) to a consumer, piece by piece, from any
   // source that has them.
   using Consumer = std::function<absl::Status(uint64_t offset, const FetchedBytes& bytes)>;

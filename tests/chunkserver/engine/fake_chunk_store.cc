@@ -192,8 +192,11 @@ absl::Status FakeChunkStore::Do(AppendBatch& change) {
   if (replica->state.epoch != change.epoch) return MakeError(v1::STALE_EPOCH, "epoch");
   if (replica->bytes.size() != change.offset) return MakeError(v1::INVALID, "offset");
   replica->bytes += change.payload.view();
-  replica->times.Extend(replica->bytes.size(), TimeIndex::SecondOf(change.mtime_ns),
-                        change.has_exact_time());
+  const uint64_t second = TimeIndex::SecondOf(change.mtime_ns);
+  if (change.has_exact_time())
+    replica->times.AddBatch(change.offset, replica->bytes.size(), second, change.stamps);
+  else
+    replica->times.Extend(replica->bytes.size(), second, /*exact=*/false);
   replica->state.mtime_ns = change.mtime_ns;
   if (change.client)
     replica->dedup_table.Add(

@@ -37,8 +37,11 @@ class FakeFetcher final : public ChunkFetcher {
   absl::StatusOr<v1::TimeIndexResponse> FetchTimes(const std::string& address,
                                                    const v1::TimeIndexRequest& request) override {
     if (!times.contains(address)) return ChunkFetcher::FetchTimes(address, request);
-    return ChunkReader::FindTimes(times[address], request.known_length(), request);
+    auto page = ChunkReader::FindTimes(times[address], request.known_length(), request);
+    stamps.append_range(page.written_ms());
+    return page;
   }
+  std::vector<uint64_t> stamps;  // all that were fetched
   std::map<std::string, TimeIndex> times;
   std::map<std::string, FakeChunkStore*> stores;
   std::string bad;
@@ -123,6 +126,58 @@ TEST_P(StaleCopyTest, SameBytesWithEarlierTimes_IsReplaced) {
 
 INSTANTIATE_TEST_SUITE_P(AgreedBytes, StaleCopyTest,
                          ::testing::Values("hello y", "hello you", "hello you all"));
+
+// Server 2 got "hello" with a stamp for each byte, and " you" five seconds later.
+class StampedCatchUpTest : public ReplicaReconcilerTest {
+ protected:
+  StampedCatchUpTest() {
+    stamped_.CreateEverywhere();
+    const StreamId stream = stamped_.engine(1).AddClient(std::make_shared<FakeClientSink>());
+    uint64_t sequence = 0;
+    for (const char* piece : {"h", "e", "l", "l", "o", " you"}) {
+      if (++sequence == 6) stamped_.clock().Advance(std::chrono::seconds(5));
+      ClientBatch batch = stamped_.Batch(stream, sequence, piece);
+      StampWriter stamps;
+      stamps.Add(batch.payload.size(), 100 + sequence);
+      batch.stamps = std::move(stamps).Take();
+      stamped_.Append(1, batch);
+      stamped_.Settle();
+    }
+    stamped_.store(2).CompleteInBackground();
+    agreed_ = *stamped_.store(2).ReadTimeIndex(kHandle);
+    second_ = agreed_.spans().back().second;
+  }
+
+  // Returns the stamp of each byte of the conformed replica.
+  std::vector<uint64_t> CatchUp() {
+    ReplicaReconciler reconciler(stamped_.engine(2), stamped_.store(2), fetcher_);
+    EXPECT_TRUE(reconciler.Conform(To("hello you all", true)).ok());
+    const TimeIndex times = *stamped_.store(2).ReadTimeIndex(kHandle);
+    TimeCursor cursor(times);
+    std::vector<uint64_t> stamps;
+    for (uint64_t at = 0; at < times.length(); ++at) stamps.push_back(cursor.At(at).written_ms);
+    return stamps;
+  }
+
+  TestCluster stamped_;
+  TimeIndex& agreed_ = fetcher_.times["server-1"];
+  uint64_t second_ = 0;
+};
+
+// Writers wait for a catch-up, and a chunk can have two million stamps.
+TEST_F(StampedCatchUpTest, FetchesNoStampsBeforeTheLastSecondOfTheReplica) {
+  agreed_.Extend(13, second_, /*exact=*/true, 107);
+  EXPECT_EQ(CatchUp(), (std::vector<uint64_t>{101, 102, 103, 104, 105, 106, 106, 106, 106, 107, 107,
+                                              107, 107}));
+  EXPECT_EQ(fetcher_.stamps, (std::vector<uint64_t>{106, 107}));
+}
+
+TEST_F(StampedCatchUpTest, SentAgainInTheSameSecondWithAnotherStamp_IsReplaced) {
+  agreed_.TruncateTo(5);
+  agreed_.Extend(13, second_, /*exact=*/true, 107);
+  EXPECT_EQ(CatchUp(), (std::vector<uint64_t>{101, 102, 103, 104, 105, 107, 107, 107, 107, 107, 107,
+                                              107, 107}));
+}
 
 TEST_F(ReplicaReconcilerTest, Longer_IsCutAndSealed) {
   absl::StatusOr<uint32_t> crc = Conform(1, To("hello you", true));
