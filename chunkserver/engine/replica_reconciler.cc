@@ -37,6 +37,11 @@ absl::StatusOr<TimeIndex> FetchTimeIndex(ChunkFetcher& fetcher, const std::strin
     const absl::StatusOr<v1::TimeIndexResponse> page = fetcher.FetchTimes(address, request);
     APPENDFS_RETURN_IF_ERROR(page.status());
     uint64_t end = page->begin();
+    // A server whose sidecar has become unreadable reports one inexact span from the chunk's start.
+    if (end < at && !page->exact().empty() &&
+        page->exact(0) != TimeCursor(index).ArrivalAt(at - 1).exact)
+      return MakeError(v1::NOT_READY, StrCat("chunk=", handle, ": the time index on ", address,
+                                             " has changed during the copy"));
     for (int i = 0; i < page->lengths_size() && i < page->seconds_size() && i < page->exact_size();
          ++i) {
       end += page->lengths(i);

@@ -39,6 +39,7 @@ class FakeFetcher final : public ChunkFetcher {
     if (!times.contains(address)) return ChunkFetcher::FetchTimes(address, request);
     auto page = ChunkReader::FindTimes(times[address], request.known_length(), request);
     stamps.append_range(page.written_ms());
+    if (after_times) std::exchange(after_times, nullptr)();
     return page;
   }
   std::vector<uint64_t> stamps;  // all that were fetched
@@ -46,7 +47,8 @@ class FakeFetcher final : public ChunkFetcher {
   std::map<std::string, FakeChunkStore*> stores;
   std::string bad;
   std::vector<std::string> requests;
-  std::function<void()> on_fetch;  // runs once, during the next fetch
+  std::function<void()> on_fetch;     // runs once, during the next fetch
+  std::function<void()> after_times;  // runs once, after the next page of a time index
 };
 
 // Server 1 holds "hello you all", server 2 "hello you", server 3 nothing.
@@ -149,9 +151,11 @@ class StampedCatchUpTest : public ReplicaReconcilerTest {
   }
 
   // Returns the stamp of each byte of the conformed replica.
-  std::vector<uint64_t> CatchUp() {
+  std::vector<uint64_t> CatchUp(std::vector<std::string> sources = {"server-1"}) {
+    ConformCommand command = To("hello you all", true);
+    command.sources = std::move(sources);
     ReplicaReconciler reconciler(stamped_.engine(2), stamped_.store(2), fetcher_);
-    EXPECT_TRUE(reconciler.Conform(To("hello you all", true)).ok());
+    EXPECT_TRUE(reconciler.Conform(command).ok());
     const TimeIndex times = *stamped_.store(2).ReadTimeIndex(kHandle);
     TimeCursor cursor(times);
     std::vector<uint64_t> stamps;
@@ -177,6 +181,17 @@ TEST_F(StampedCatchUpTest, SentAgainInTheSameSecondWithAnotherStamp_IsReplaced) 
   agreed_.Extend(13, second_, /*exact=*/true, 107);
   EXPECT_EQ(CatchUp(), (std::vector<uint64_t>{101, 102, 103, 104, 105, 107, 107, 107, 107, 107, 107,
                                               107, 107}));
+}
+
+// The inexact span would join the exact one of the same second, and pass for lines without stamps.
+TEST_F(StampedCatchUpTest, SourceLosesItsIndexBetweenTwoPages_AnotherSourceIsUsed) {
+  agreed_.Extend(13, second_, /*exact=*/true, 107);
+  TimeIndex& failing = fetcher_.times["failing"] = agreed_;
+  fetcher_.after_times = [&] {
+    failing = TimeIndex();
+    failing.Extend(13, second_, /*exact=*/false);
+  };
+  EXPECT_EQ(CatchUp({"failing", "server-1"}).back(), 107u);
 }
 
 TEST_F(ReplicaReconcilerTest, Longer_IsCutAndSealed) {
